@@ -18,6 +18,7 @@ static void start(void *context, int (*job)(void *argument), void *argument)
     thread->argument = argument;
     atomic_store(&thread->is_done, false);
     atomic_store(&thread->is_urgent, false);
+    atomic_store(&thread->is_awaited, false);
     thread->has_thread = thread_start(&thread->thread, run, thread) == 0;
     if (thread->has_thread) {
         (void)pthread_setname_np(thread->thread, "flush"); /* For top, perf and `make bench`. */
@@ -36,6 +37,7 @@ static bool finish(void *context, enum flusher_need need, int *out_result)
         return false;
     }
     if (thread->has_thread) {
+        atomic_store(&thread->is_awaited, true);
         Q_CHECK(pthread_join(thread->thread, NULL) == 0);
     }
     *out_result = thread->result;

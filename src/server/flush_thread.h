@@ -14,7 +14,8 @@ struct flush_thread {
     void *argument;
     int result;
     atomic_bool is_done;
-    atomic_bool is_urgent; /* For the job to look at: it is not to take its time. */
+    atomic_bool is_urgent;  /* For the job to look at: it is not to take its time. */
+    atomic_bool is_awaited; /* Likewise: the table's thread is blocked until the job ends. */
 };
 
 /* `thread` is the caller's memory, and outlives the table. */

@@ -290,7 +290,8 @@ static int open_engines(struct server *server, uint64_t hash_seed, char *error, 
         rocks_open_below_table(path, server->config.memory.block_cache,
                                &server->flush_thread.is_urgent, &server->rocks, error, error_size);
     if (result == Q_OK) {
-        rocks_limit_compactions(server->rocks, server->config.memory.size / COMPACTION_PART);
+        rocks_limit_compactions(server->rocks, server->config.memory.size / COMPACTION_PART,
+                                &server->flush_thread.is_awaited);
         const struct table_options options = {.memory_max = server->config.table_memory,
                                               .hash_seed = hash_seed,
                                               .flusher = flush_thread_init(&server->flush_thread)};

@@ -738,7 +738,8 @@ struct rocks_usage rocks_usage(struct engine *engine)
 bool rocks_is_behind(struct engine *engine)
 {
     const struct rocks *rocks = rocks_of(engine);
-    return rocks_level0_backlog(rocks->db, reclaimer_is_batching(rocks->reclaimer)) >=
+    const struct level0_size level = rocks_level0_measure(rocks->db);
+    return rocks_level0_backlog(rocks->db, level, reclaimer_is_batching(rocks->reclaimer)) >=
            BACKLOG_BEHIND;
 }
 
@@ -758,9 +759,9 @@ void rocks_note_work(struct engine *engine, uint64_t reads, uint64_t written)
     rocks_loader_note_work(rocks_of(engine)->loader, reads, written);
 }
 
-void rocks_limit_compactions(struct engine *engine, uint64_t bytes)
+void rocks_limit_compactions(struct engine *engine, uint64_t bytes, const atomic_bool *is_awaited)
 {
-    rocks_loader_limit_memory(rocks_of(engine)->loader, bytes);
+    rocks_loader_limit_memory(rocks_of(engine)->loader, bytes, is_awaited);
 }
 
 void rocks_pause_compactions(struct engine *engine, bool is_paused)

@@ -24,21 +24,16 @@
 #define BEHIND_PENDING ((uint64_t)1 << 30)
 #define LATE_PENDING   (BEHIND_PENDING / 2)
 
-struct level {
-    uint64_t files;
-    uint64_t mib;
-};
-
 static unsigned trigger_of(bool is_batching)
 {
     return is_batching ? BATCH_FILES : DEFAULT_FILES;
 }
 
 /* The property is a table with a row for each level: its number, its files and its MiB. */
-static struct level measure_level0(rocksdb_t *db)
+struct level0_size rocks_level0_measure(rocksdb_t *db)
 {
     static const char ROW[] = "\n  0 ";
-    struct level level = {0};
+    struct level0_size level = {0};
     char *text = rocksdb_property_value(db, "rocksdb.levelstats");
     char *at = text != NULL ? strstr(text, ROW) : NULL;
     if (at != NULL) {
@@ -49,7 +44,7 @@ static struct level measure_level0(rocksdb_t *db)
     return level;
 }
 
-static bool exceeds(struct level level, bool is_batching, uint64_t extra_files, uint64_t mib)
+static bool exceeds(struct level0_size level, bool is_batching, uint64_t extra_files, uint64_t mib)
 {
     return level.files >= trigger_of(is_batching && level.mib < mib) + extra_files;
 }
@@ -59,14 +54,14 @@ void rocks_level0_set_batching(rocksdb_t *db, bool is_batching)
     rocks_set_option(db, "level0_file_num_compaction_trigger", trigger_of(is_batching));
 }
 
-enum compaction_backlog rocks_level0_backlog(rocksdb_t *db, bool is_batching)
+enum compaction_backlog rocks_level0_backlog(rocksdb_t *db,
+                                             struct level0_size level,
+                                             bool is_batching)
 {
-    const struct level level = measure_level0(db);
     if (level.files >= (level.mib >= FULL_MIB ? FULL_FILES_MIN : FULL_FILES)) {
         return BACKLOG_FULL;
     }
-    uint64_t pending = 0;
-    (void)rocksdb_property_int(db, "rocksdb.estimate-pending-compaction-bytes", &pending);
+    const uint64_t pending = rocks_number(db, "rocksdb.estimate-pending-compaction-bytes");
     if (pending >= BEHIND_PENDING || exceeds(level, is_batching, BEHIND_FILES, BEHIND_MIB)) {
         return BACKLOG_BEHIND;
     }
@@ -81,7 +76,7 @@ void rocks_level0_note_file(struct level0_memory *memory, uint64_t largest_value
     memory->largest[0] = largest_value;
 }
 
-static uint64_t blocks_of(const struct level0_memory *memory, uint64_t files)
+uint64_t rocks_level0_block_bytes(const struct level0_memory *memory, uint64_t files)
 {
     uint64_t sum = 0;
     for (size_t i = 0; i < files && i < LEVEL0_REMEMBERED_FILES; i++) {
@@ -90,19 +85,13 @@ static uint64_t blocks_of(const struct level0_memory *memory, uint64_t files)
     return sum;
 }
 
-uint64_t rocks_level0_block_bytes(rocksdb_t *db, const struct level0_memory *memory)
-{
-    return blocks_of(memory, measure_level0(db).files);
-}
-
 static bool reaches_limit(const struct level0_memory *memory, uint64_t files)
 {
-    return memory->limit != 0 && blocks_of(memory, files) >= memory->limit;
+    return memory->limit != 0 && rocks_level0_block_bytes(memory, files) >= memory->limit;
 }
 
-bool rocks_level0_is_crowded(rocksdb_t *db, const struct level0_memory *memory)
+bool rocks_level0_is_crowded(const struct level0_memory *memory, uint64_t files)
 {
-    const uint64_t files = measure_level0(db).files;
     return files >= DEFAULT_FILES && reaches_limit(memory, files);
 }
 

@@ -18,9 +18,17 @@ enum compaction_backlog {
     BACKLOG_FULL    /* Flushes wait, too. */
 };
 
+struct level0_size {
+    uint64_t files;
+    uint64_t mib;
+};
+
+struct level0_size rocks_level0_measure(rocksdb_t *db);
 /* Chooses between large batches of flushes and RocksDB's default. Writes and syncs a file. */
 void rocks_level0_set_batching(rocksdb_t *db, bool is_batching);
-enum compaction_backlog rocks_level0_backlog(rocksdb_t *db, bool is_batching);
+enum compaction_backlog rocks_level0_backlog(rocksdb_t *db,
+                                             struct level0_size level,
+                                             bool is_batching);
 
 /* A compaction of level 0 holds one block of each file, and a block contains whole values. */
 #define LEVEL0_REMEMBERED_FILES 32
@@ -29,10 +37,10 @@ struct level0_memory {
     uint64_t largest[LEVEL0_REMEMBERED_FILES]; /* Values of the last files, newest first. */
 };
 void rocks_level0_note_file(struct level0_memory *memory, uint64_t largest_value);
-/* The most that those blocks take now. Files from before the start are not counted. */
-uint64_t rocks_level0_block_bytes(rocksdb_t *db, const struct level0_memory *memory);
-/* Whether a compaction of level 0 is due, and its blocks reach the limit. */
-bool rocks_level0_is_crowded(rocksdb_t *db, const struct level0_memory *memory);
+/* The most that the blocks of the last `files` take. Files from before the start count as 0. */
+uint64_t rocks_level0_block_bytes(const struct level0_memory *memory, uint64_t files);
+/* Whether a compaction of so many files is due, and its blocks reach the limit. */
+bool rocks_level0_is_crowded(const struct level0_memory *memory, uint64_t files);
 /* Whether a large batch of files like the last ones stays below the limit. */
 bool rocks_level0_may_batch(const struct level0_memory *memory);
 

@@ -7,6 +7,7 @@
 #include "store/compaction_gate.h"
 #include "store/rocks_ingester.h"
 #include "store/rocks_level0.h"
+#include "store/rocks_options.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -42,7 +43,8 @@
 
 /* The longest wait of a flush for a full level 0; RocksDB would hold up only ordinary writes. */
 #define FULL_WAIT_MS 1000
-/* The same while a compaction runs, if one more file would take the next past its memory limit. */
+/* The same while a compaction runs and level 0 has reached its memory limit. It does not apply if
+ * the event loop is blocked on the flush, because its node would lose its leaderships. */
 #define CROWDED_WAIT_MS 10000
 /* The longest wait of a large command for a compaction, and of a compaction for it. */
 #define GATE_WAIT_MS 10000
@@ -60,6 +62,7 @@ struct rocks_loader {
     rocksdb_options_t *plain_options; /* Owned: the same without compression. */
     unsigned plain_left;              /* Files that are still to be written with those. */
     const atomic_bool *is_urgent;     /* Of a flush. */
+    const atomic_bool *is_awaited;    /* Likewise; set with `level0.limit`. */
     struct pacer loading;
     struct pacer scanning;
     struct pacer compacting; /* One compaction runs at a time. */
@@ -153,39 +156,36 @@ static void factory_gone(void *context)
     (void)context;
 }
 
-static bool is_compacting(rocksdb_t *db)
+uint64_t rocks_loader_check_backlog(struct rocks_loader *loader, rocksdb_t *db, bool is_batching)
 {
-    uint64_t count = 0;
-    (void)rocksdb_property_int(db, "rocksdb.num-running-compactions", &count);
-    return count > 0;
-}
-
-/* Sets the pace of compactions. Returns how long a flush may wait for them. */
-static uint64_t look_at_backlog(struct rocks_loader *loader, rocksdb_t *db, bool is_batching)
-{
-    const bool is_crowded = rocks_level0_is_crowded(db, &loader->level0);
+    const struct level0_size level = rocks_level0_measure(db);
+    const bool is_crowded = rocks_level0_is_crowded(&loader->level0, level.files);
     const enum compaction_backlog backlog =
-        is_crowded ? BACKLOG_FULL : rocks_level0_backlog(db, is_batching);
+        is_crowded ? BACKLOG_FULL : rocks_level0_backlog(db, level, is_batching);
     atomic_store(&loader->is_late, backlog >= BACKLOG_LATE);
     atomic_store(&loader->is_behind, backlog >= BACKLOG_BEHIND);
     /* While the gate is closed, the compaction that would empty level 0 cannot begin. */
     if (backlog != BACKLOG_FULL || compaction_gate_is_closed(&loader->gate)) {
         return 0;
     }
-    return is_crowded && is_compacting(db) ? CROWDED_WAIT_MS : FULL_WAIT_MS;
+    const bool may_wait_long = is_crowded && !atomic_load(loader->is_awaited);
+    return may_wait_long && rocks_is_compacting(db) ? CROWDED_WAIT_MS : FULL_WAIT_MS;
 }
 
 void rocks_loader_throttle(struct rocks_loader *loader, rocksdb_t *db, bool is_batching)
 {
     const uint64_t began_ms = clock_monotonic_ms();
-    while (look_at_backlog(loader, db, is_batching) > clock_monotonic_ms() - began_ms) {
+    while (rocks_loader_check_backlog(loader, db, is_batching) > clock_monotonic_ms() - began_ms) {
         (void)usleep(PAUSE_US);
     }
 }
 
-void rocks_loader_limit_memory(struct rocks_loader *loader, uint64_t bytes)
+void rocks_loader_limit_memory(struct rocks_loader *loader,
+                               uint64_t bytes,
+                               const atomic_bool *is_awaited)
 {
     loader->level0.limit = bytes;
+    loader->is_awaited = is_awaited;
 }
 
 bool rocks_loader_may_batch(const struct rocks_loader *loader)
@@ -226,10 +226,12 @@ static uint64_t largest_value(const struct engine_operation *operations, size_t 
     return largest;
 }
 
-/* Before the file is ingested, which may start a compaction. */
+/* Before the file is ingested, which may start a compaction. Level 0 is measured again, because a
+ * compaction may have ended while the file was written. */
 static void note_file(struct rocks_loader *loader, rocksdb_t *db, uint64_t largest)
 {
-    atomic_store(&loader->level0_bytes, rocks_level0_block_bytes(db, &loader->level0) + largest);
+    const uint64_t files = rocks_level0_measure(db).files;
+    atomic_store(&loader->level0_bytes, rocks_level0_block_bytes(&loader->level0, files) + largest);
     rocks_level0_note_file(&loader->level0, largest);
     atomic_store(&loader->forbids_batching, !rocks_level0_may_batch(&loader->level0));
 }

@@ -32,11 +32,15 @@ void rocks_loader_pace_scan(struct rocks_loader *loader, size_t size);
 void rocks_loader_note_work(struct rocks_loader *loader, uint64_t reads, uint64_t written);
 
 /* See rocks_limit_compactions. */
-void rocks_loader_limit_memory(struct rocks_loader *loader, uint64_t bytes);
+void rocks_loader_limit_memory(struct rocks_loader *loader,
+                               uint64_t bytes,
+                               const atomic_bool *is_awaited);
 /* In any thread: see rocks_level0_may_batch. */
 bool rocks_loader_may_batch(const struct rocks_loader *loader);
 
-/* Before each batch: sets the pace of compactions by their backlog, and may wait for them. */
+/* Sets the pace of compactions by their backlog. Returns how many ms a flush may wait for them. */
+uint64_t rocks_loader_check_backlog(struct rocks_loader *loader, rocksdb_t *db, bool is_batching);
+/* Before each batch: checks the backlog until the batch need wait no longer. */
 void rocks_loader_throttle(struct rocks_loader *loader, rocksdb_t *db, bool is_batching);
 /* A batch as rocks_open_below_table wants it, atomically and durably. Returns NULL, or RocksDB's
  * text of the error, which the caller frees. */

@@ -51,12 +51,6 @@ struct reclaimer {
     char path[];
 };
 
-static uint64_t number_of(const struct reclaimer *reclaimer, const char *property)
-{
-    uint64_t number = 0;
-    return rocksdb_property_int(reclaimer->db, property, &number) == 0 ? number : 0;
-}
-
 uint64_t reclaimer_size_of(const struct reclaimer *reclaimer, struct bytes from, struct bytes to)
 {
     const char *start = (const char *)from.data;
@@ -203,7 +197,7 @@ static bool fits(const struct reclaimer *reclaimer, uint64_t garbage)
     const double raw = property_in(text, "raw key size=") + property_in(text, "raw value size=");
     rocksdb_free(text);
     const double alive = raw > (double)garbage ? 1 - (double)garbage / raw : 0;
-    const double size = (double)number_of(reclaimer, "rocksdb.live-sst-files-size");
+    const double size = (double)rocks_number(reclaimer->db, "rocksdb.live-sst-files-size");
     const double margin = 0.1; /* For the error of the estimate. */
     return size * (alive + margin) + (double)FREE_MIN < (double)reclaimer->order.free;
 }
@@ -307,7 +301,7 @@ void reclaimer_free(struct reclaimer *reclaimer)
 bool reclaimer_purge(struct reclaimer *reclaimer, struct bytes from, struct bytes to, uint64_t free)
 {
     /* Only rows outside of the range are written again. */
-    const uint64_t all = number_of(reclaimer, "rocksdb.live-sst-files-size");
+    const uint64_t all = rocks_number(reclaimer->db, "rocksdb.live-sst-files-size");
     const uint64_t dead = reclaimer_size_of(reclaimer, from, to);
     const uint64_t alive = all > dead ? all - dead : 0;
     if (free < alive + FREE_MIN && free < 2 * ROCKS_COMPACTION_SIZE_MAX) {
@@ -328,11 +322,11 @@ struct rocks_usage reclaimer_usage(struct reclaimer *reclaimer)
     const uint64_t garbage = dead_bytes_size(&reclaimer->garbage);
     Q_CHECK(pthread_mutex_unlock(&reclaimer->lock) == 0);
     return (struct rocks_usage){
-        .size = number_of(reclaimer, "rocksdb.live-sst-files-size"),
+        .size = rocks_number(reclaimer->db, "rocksdb.live-sst-files-size"),
         .garbage = garbage,
         .is_batching = reclaimer_is_batching(reclaimer),
         .reclaims = atomic_load(&reclaimer->reclaims),
-        .is_compacting = number_of(reclaimer, "rocksdb.num-running-compactions") > 0,
+        .is_compacting = rocks_is_compacting(reclaimer->db),
     };
 }
 

@@ -36,8 +36,8 @@ TEST(the_backlog_grows_with_the_files_and_later_when_batching)
     char batching[21] = {0};
     for (size_t i = 0; i < 20; i++) {
         add_file(db);
-        plain[i] = ".LBF"[rocks_level0_backlog(db, false)];
-        batching[i] = ".LBF"[rocks_level0_backlog(db, true)];
+        plain[i] = ".LBF"[rocks_level0_backlog(db, rocks_level0_measure(db), false)];
+        batching[i] = ".LBF"[rocks_level0_backlog(db, rocks_level0_measure(db), true)];
     }
     EXPECT(strcmp(plain, "....LLBBBBBBBBBBBBBF") == 0);
     EXPECT(strcmp(batching, "............LLBBBBBF") == 0);
@@ -58,10 +58,11 @@ TEST(level_0_is_crowded_by_the_largest_values_of_its_own_files_once_a_compaction
         add_file(db);
         for (size_t m = 0; m < 4; m++) {
             rocks_level0_note_file(&memories[m], 10);
-            EXPECT(rocks_level0_is_crowded(db, &memories[m]) == (WANTED[m][i] == 'C'));
+            const uint64_t files = rocks_level0_measure(db).files;
+            EXPECT(rocks_level0_is_crowded(&memories[m], files) == (WANTED[m][i] == 'C'));
         }
     }
-    EXPECT(rocks_level0_block_bytes(db, &memories[0]) == 80);
+    EXPECT(rocks_level0_block_bytes(&memories[0], rocks_level0_measure(db).files) == 80);
     EXPECT(rocks_level0_may_batch(&memories[0]));
     for (size_t i = 8; i < 12; i++) {
         EXPECT(!rocks_level0_may_batch(&memories[3]));
