@@ -117,10 +117,8 @@ static void read_decision(const struct request *decide,
     struct write_set set = {0};
     (void)write_set_read(decide->args[1], &set); /* It was applied. */
     buf_append(messages, set.messages);
-    struct reader r = reader_of(decide->args[2]);
-    (void)read_u64(&r); /* The version of the map. */
-    while (!r.failed && reader_left(&r) > 0) {
-        const struct delivery delivery = delivery_read(&r);
+    struct delivery_iterator iterator = delivery_iterator_of(decide->args[2]);
+    for (struct delivery delivery; delivery_next(&iterator, &delivery);) {
         log_position_write(predecessors, (struct log_position){delivery.group, delivery.stamp});
     }
 }

@@ -327,10 +327,10 @@ void lock_owner_store(struct machine *machine, const struct lock_owner *owner)
 
 static void keep_deliveries(struct lock_owner *owner, struct bytes deliveries)
 {
-    struct reader r = reader_of(deliveries);
-    buf_append_uint(&owner->deliveries, read_u64(&r), 8); /* The version of the map. */
-    while (!r.failed && reader_left(&r) > 0) {
-        struct delivery delivery = delivery_read(&r);
+    struct delivery_iterator iterator = delivery_iterator_of(deliveries);
+    owner->deliveries_size = deliveries.size;
+    buf_append_uint(&owner->deliveries, iterator.map_version, 8);
+    for (struct delivery delivery; delivery_next(&iterator, &delivery);) {
         delivery.writes.size = 0;
         delivery_write(&owner->deliveries, &delivery);
     }
@@ -403,7 +403,7 @@ int lock_owner_read_deliveries(const struct machine *machine,
     buf_append(out, read_bytes(&r, reader_left(&r)));
     engine_value_release(machine->engine, &value);
     const bool is_own = (start.flags & ROW_STATE_MASK) == LOCK_COMMITTED &&
-                        start.head.id.number == owner->head.id.number;
+                        attempt_id_equal(start.head.id, owner->head.id);
     return !r.failed && is_own ? Q_OK : Q_ECORRUPT;
 }
 

@@ -67,6 +67,7 @@ struct lock_owner {
     struct key_claim *last_claim;
     /* Owned; once committed. Without their writes, which can be large and are only in the row. */
     struct buf deliveries;
+    size_t deliveries_size; /* In the row, with the writes. */
     uint64_t staged_id; /* The first collection id for STAGE_PAGES; 0 = it has staged nothing. */
     size_t row;
     /* For the leader; no part of the state. */
@@ -143,9 +144,9 @@ void lock_owner_set(struct machine *machine,
                     enum lock_state state,
                     enum lock_scope scope);
 void lock_owner_set_kind(struct machine *machine, struct lock_owner *owner, enum owner_kind kind);
-/* Writes its row into the overlay. It is not committed. */
+/* Writes the row of an owner that is not committed into the overlay. */
 void lock_owner_store(struct machine *machine, const struct lock_owner *owner);
-/* The same for one that has just been committed, whose row never changes again. */
+/* Writes the row of an owner that has just been committed. That row never changes again. */
 void lock_owner_store_decision(struct machine *machine,
                                struct lock_owner *owner,
                                struct bytes deliveries);

@@ -176,12 +176,23 @@ void delivery_write(struct buf *out, const struct delivery *delivery)
     buf_append_sized(out, delivery->writes);
 }
 
-struct delivery delivery_read(struct reader *r)
+struct delivery_iterator delivery_iterator_of(struct bytes deliveries)
 {
-    struct delivery delivery = {.group = read_u32(r)};
-    delivery.stamp = read_u64(r);
-    delivery.writes = read_sized(r);
-    return delivery;
+    struct reader r = reader_of(deliveries);
+    const uint64_t map_version = read_u64(&r);
+    return (struct delivery_iterator){.map_version = map_version, .rest = r};
+}
+
+bool delivery_next(struct delivery_iterator *iterator, struct delivery *out)
+{
+    struct reader *r = &iterator->rest;
+    if (r->failed || reader_left(r) == 0) {
+        return false;
+    }
+    out->group = read_u32(r);
+    out->stamp = read_u64(r);
+    out->writes = read_sized(r);
+    return !r->failed;
 }
 
 bool key_list_is_sound(struct bytes keys)

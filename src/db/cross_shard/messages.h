@@ -118,6 +118,12 @@ struct delivery {
     struct bytes writes;
 };
 
+/* Iterates over the deliveries of a decision, which follow the version u64 of the map. */
+struct delivery_iterator {
+    uint64_t map_version;
+    struct reader rest; /* It has failed if the bytes are malformed. */
+};
+
 static inline bool attempt_id_equal(struct attempt_id a, struct attempt_id b)
 {
     return a.number == b.number && a.process == b.process;
@@ -135,7 +141,9 @@ void write_set_write(struct buf *out, const struct write_set *set);
 /* False unless all of it is well formed. No bytes at all are a set without writes. */
 bool write_set_read(struct bytes in, struct write_set *out_set);
 void delivery_write(struct buf *out, const struct delivery *delivery);
-struct delivery delivery_read(struct reader *r);
+struct delivery_iterator delivery_iterator_of(struct bytes deliveries);
+/* False at the end, and at a malformed delivery. */
+bool delivery_next(struct delivery_iterator *iterator, struct delivery *out);
 /* Whether it is a list of keys, each with a size u32. */
 bool key_list_is_sound(struct bytes keys);
 /* Whether it is a list of pages, as in a key_change. */

@@ -216,12 +216,11 @@ static bool outcome_read(const struct request *request, struct outcome *out)
 
 static bool deliveries_are_sound(struct bytes deliveries)
 {
-    struct reader r = reader_of(deliveries);
-    (void)read_u64(&r); /* The version of the map. */
-    while (!r.failed && reader_left(&r) > 0) {
-        (void)delivery_read(&r);
+    struct delivery_iterator iterator = delivery_iterator_of(deliveries);
+    struct delivery delivery;
+    while (delivery_next(&iterator, &delivery)) {
     }
-    return !r.failed;
+    return !iterator.rest.failed;
 }
 
 int cross_shard_decide(struct machine *machine, const struct request *request, struct buf *reply)

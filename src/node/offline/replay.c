@@ -254,10 +254,8 @@ static int roll_forward(struct replay *replay, const struct machine *home)
         }
         buf_clear(&deliveries);
         err = lock_owner_read_deliveries(home, decision, &deliveries);
-        struct reader r = reader_of(buf_bytes(&deliveries));
-        (void)read_u64(&r); /* The version of the map. */
-        while (err == Q_OK && !r.failed && reader_left(&r) > 0) {
-            const struct delivery delivery = delivery_read(&r);
+        struct delivery_iterator iterator = delivery_iterator_of(buf_bytes(&deliveries));
+        for (struct delivery delivery; err == Q_OK && delivery_next(&iterator, &delivery);) {
             err = deliver(replay, decision->head.id, &delivery);
         }
     }

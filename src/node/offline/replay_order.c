@@ -54,10 +54,8 @@ static bool may_decide(const struct replay *replay,
     if (writer_of_outcome(home, decide) == NULL) {
         return true;
     }
-    struct reader r = reader_of(decide->args[2]);
-    (void)read_u64(&r); /* The version of the map. */
-    while (!r.failed && reader_left(&r) > 0) {
-        const struct delivery delivery = delivery_read(&r);
+    struct delivery_iterator iterator = delivery_iterator_of(decide->args[2]);
+    for (struct delivery delivery; delivery_next(&iterator, &delivery);) {
         const struct replay_shard *other = replay_find(replay, delivery.group);
         if (other == NULL || other->machine.meta.shard_time < delivery.stamp) {
             return false;
@@ -82,10 +80,8 @@ static bool may_commit(const struct replay *replay,
 
 static bool is_delivered(const struct replay *replay, const struct lock_owner *decision)
 {
-    struct reader r = reader_of(buf_bytes(&decision->deliveries));
-    (void)read_u64(&r); /* The version of the map. */
-    while (!r.failed && reader_left(&r) > 0) {
-        const struct delivery delivery = delivery_read(&r);
+    struct delivery_iterator iterator = delivery_iterator_of(buf_bytes(&decision->deliveries));
+    for (struct delivery delivery; delivery_next(&iterator, &delivery);) {
         const struct replay_shard *other = replay_find(replay, delivery.group);
         if (holder_of(other, decision->head.id, delivery.stamp) != NULL) {
             return false;

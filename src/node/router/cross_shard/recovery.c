@@ -5,19 +5,26 @@
 #include "db/cross_shard/lock_table.h"
 
 #define LOOKS_PER_PATIENCE 8
-/* After so many bytes of deliveries, further decisions wait for the next look. All that a crash has
- * left are due at once, and together they could exceed the memory budget. */
-#define LOOK_BYTES_MAX ((size_t)1024 * 1024)
+/* All decisions that a crash has left are due at once, and together they could exceed the memory
+ * budget. So a large one is delivered only while fewer bytes of large ones are in flight. */
+#define IN_FLIGHT_BYTES_MAX ((size_t)1024 * 1024)
+#define SMALL_BYTES_MAX     4096
 
 /* The calls for one row of a shard. */
 struct task {
-    const struct cross_shard_host *host;
+    struct lock_recovery *recovery;
+    size_t bytes; /* Its part of `in_flight_bytes`. */
     group_id group;
     struct attempt_id id;
     enum shard_answer wanted;
     size_t open_count;
     bool has_failed;
 };
+
+static bool is_large_delivery(const struct lock_owner *row)
+{
+    return !row->is_settled && row->deliveries_size > SMALL_BYTES_MAX;
+}
 
 static void task_answered(void *owner, void *detail, const struct call_result *result)
 {
@@ -28,7 +35,8 @@ static void task_answered(void *owner, void *detail, const struct call_result *r
     if (--task->open_count > 0) {
         return;
     }
-    const struct cross_shard_host *host = task->host;
+    task->recovery->in_flight_bytes -= task->bytes;
+    const struct cross_shard_host *host = task->recovery->host;
     const struct machine *machine = host->led(host->context, task->group);
     struct lock_owner *row = machine != NULL ? lock_owner_find(machine, task->id) : NULL;
     const bool is_delivery = task->wanted == ANSWER_OK;
@@ -100,25 +108,25 @@ static void settle(struct lock_recovery *recovery,
 {
     const struct cross_shard_host *host = recovery->host;
     const bool is_committed = row->state == LOCK_COMMITTED;
+    meter_borrow(host->memory, METER_ENTRY_COPIES * row->deliveries_size);
     struct buf deliveries = {0};
     const int err = is_committed ? lock_owner_read_deliveries(machine, row, &deliveries) : Q_OK;
     if (err != Q_OK) {
         buf_deinit(&deliveries);
-        host->judge_read(host->context, err); /* Else the next look tries again. */
+        host->judge_read(host->context, err); /* Else it is repeated after the row's patience. */
         return;
     }
-    recovery->look_bytes += buf_size(&deliveries);
-    meter_borrow(host->memory, METER_ENTRY_COPIES * buf_size(&deliveries));
     struct task *task = heap_alloc(sizeof *task);
-    *task = (struct task){.host = host,
+    *task = (struct task){.recovery = recovery,
+                          .bytes = is_large_delivery(row) ? row->deliveries_size : 0,
                           .group = machine->group,
                           .id = row->head.id,
                           .wanted = is_committed ? ANSWER_OK : ANSWER_ABORTED,
                           .open_count = 1};
-    struct reader r = reader_of(buf_bytes(&deliveries));
-    const uint64_t map_version = is_committed ? read_u64(&r) : row->head.map_version;
-    while (reader_left(&r) > 0 && !r.failed) {
-        const struct delivery delivery = delivery_read(&r);
+    recovery->in_flight_bytes += task->bytes;
+    struct delivery_iterator iterator = delivery_iterator_of(buf_bytes(&deliveries));
+    const uint64_t map_version = is_committed ? iterator.map_version : row->head.map_version;
+    for (struct delivery delivery; delivery_next(&iterator, &delivery);) {
         if (!host->is_gone(host->context, delivery.group, map_version)) {
             send_commit(host, task, row->head.id, &delivery);
         }
@@ -137,10 +145,6 @@ static void look_at(struct lock_recovery *recovery,
 {
     const group_id group = machine->group;
     const struct cross_shard_host *host = recovery->host;
-    if (row->recover_at_ms > now_ms ||
-        (row->state == LOCK_COMMITTED && recovery->look_bytes >= LOOK_BYTES_MAX)) {
-        return;
-    }
     const bool is_idle = row->recover_at_ms != 0;
     row->recover_at_ms = now_ms + row->head.patience_ms;
     if (!is_idle) {
@@ -154,6 +158,31 @@ static void look_at(struct lock_recovery *recovery,
     } else {
         send_commit(host, NULL, row->head.id, &(struct delivery){.group = group});
     }
+}
+
+/* Of the large deliveries that are due, the one that has waited longest goes first. Otherwise those
+ * for a shard that is down would take every turn. False: none is due. */
+static bool deliver_oldest(struct lock_recovery *recovery, uint64_t now_ms)
+{
+    const struct cross_shard_host *host = recovery->host;
+    const struct machine *home = NULL;
+    struct lock_owner *oldest = NULL;
+    size_t at = 0;
+    for (const struct machine *machine = host->next_led(host->context, &at); machine != NULL;
+         machine = host->next_led(host->context, &at)) {
+        for (size_t i = 0; i < machine->meta.layout.lock_rows; i++) {
+            struct lock_owner *row = lock_owner_at(machine, i);
+            if (row != NULL && is_large_delivery(row) &&
+                row->recover_at_ms < (oldest != NULL ? oldest->recover_at_ms : now_ms)) {
+                home = machine;
+                oldest = row;
+            }
+        }
+    }
+    if (oldest != NULL) {
+        look_at(recovery, home, oldest, now_ms);
+    }
+    return oldest != NULL;
 }
 
 void lock_recovery_watch(struct lock_recovery *recovery)
@@ -173,16 +202,21 @@ void lock_recovery_turn(struct lock_recovery *recovery)
         return;
     }
     recovery->look_at_ms = 0;
-    recovery->look_bytes = 0;
     size_t at = 0;
     for (const struct machine *machine = host->next_led(host->context, &at); machine != NULL;
          machine = host->next_led(host->context, &at)) {
         for (size_t i = 0; i < machine->meta.layout.lock_rows; i++) {
             struct lock_owner *row = lock_owner_at(machine, i);
-            if (row != NULL) {
-                look_at(recovery, machine, row, now_ms);
-                lock_recovery_watch(recovery);
+            if (row == NULL) {
+                continue;
             }
+            if (row->recover_at_ms == 0 ||
+                (row->recover_at_ms <= now_ms && !is_large_delivery(row))) {
+                look_at(recovery, machine, row, now_ms);
+            }
+            lock_recovery_watch(recovery);
         }
+    }
+    while (recovery->in_flight_bytes < IN_FLIGHT_BYTES_MAX && deliver_oldest(recovery, now_ms)) {
     }
 }

@@ -13,7 +13,7 @@
 struct lock_recovery {
     const struct cross_shard_host *host; /* Borrowed. */
     uint64_t look_at_ms;                 /* 0 = no shard that is led here has a transaction. */
-    size_t look_bytes;                   /* Of the deliveries that the current look has sent. */
+    size_t in_flight_bytes;              /* Of large deliveries that await their answer. */
     uint64_t count;                      /* Of locks and decisions that it has acted on. */
 };
 
