@@ -103,9 +103,25 @@ def is_known_to_differ(words):
                                    if isinstance(word, bytes)))
 
 
+def count_reloads(following):
+    return following.process.stderr().count("current max_deleted_entry_id")
+
+
+def start_over(following, source, replica):
+    """Both copies load a new snapshot."""
+    equal(following.process.wait(), 1)
+    contains(following.process.stderr(), "the copy is incomplete")
+    replica.ok("REPLICAOF", "NO", "ONE")
+    replica.ok("CONFIG", "RESETSTAT")
+    replica.replicate(source)
+    following.start()
+    following.says(" from offset ")
+
+
 def replay_random(program, rounds):
     """Every family of commands, in two databases, partly in transactions. The copy is compared with
-    a real replica, because a master does not send everything, such as counts of deliveries."""
+    a real replica, because a master does not send everything, such as counts of deliveries. The
+    importer may stop only if a command fails in that replica too."""
     modules = {**families(), **(families(program) if program != "redis-server" else {})}
     draw = Draw(random)
     by_family = [module.generators(draw) for module in modules.values()
@@ -120,6 +136,7 @@ def replay_random(program, rounds):
             expect_copy(source)
             following.verify()
             source.ok("FLUSHDB")
+            snapshots = 2
             for number in range(rounds):
                 generators = 3 * by_family[number % len(by_family)] + random.choice(by_family)
                 commands = [random.choice(generators + between)() for _ in range(150)]
@@ -133,13 +150,16 @@ def replay_random(program, rounds):
                         if source.ok("PTTL", key) < 1000 * LIMIT_S:
                             source.ok("PERSIST", key)
                 source.ok("INCR", "rounds")
-                if source.ok("WAIT", 2, 1000 * LIMIT_S // 2) != 2:
+                is_acknowledged = source.ok("WAIT", 2, 1000 * LIMIT_S // 2) == 2
+                if not is_acknowledged and replica.info("unexpected_error_replies") != "0":
+                    snapshots += 2 + count_reloads(following)
+                    start_over(following, source, replica)
+                elif not is_acknowledged:
                     following.catch_up(source)
                 expect_copy(replica, 0, 1)
                 if number % 5 == 4:
                     source.ok(random.choice(["FLUSHDB", "FLUSHALL"]))
-            reloads = following.process.stderr().count("current max_deleted_entry_id")
-            equal(int(source.info("sync_full")), 2 + reloads)
+            equal(int(source.info("sync_full")), snapshots + count_reloads(following))
 
 
 @case("an XSETID below a deleted id, which Redis 7.0 accepts, loads a new snapshot")
@@ -151,6 +171,24 @@ def lowered_stream_id():
         following.says("following 127", 2)
         source.ok("XADD", "s", "3-0", "f", "v")
         following.catch_up(source)
+        expect_copy(source)
+
+
+@case("a key that the source made without telling its replicas is found, and stops the importer")
+def unreplicated_key():
+    with Redis() as source, Redis() as replica, importer(source) as following:
+        replica.replicate(source)
+        equal(source.ok("BITFIELD", "k", "OVERFLOW", "FAIL", "INCRBY", "u8", 0, 1000), [None])
+        source.ok("INCR", "other")
+        following.catch_up(source)
+        if source.ok("EXISTS", "k") == here().ok("EXISTS", "k"):
+            raise Skip("this Redis replicates it")
+        contains(following.run("--verify-only", "-o", "plain", code=1), "key\tmissing\tk")
+        source.ok("RENAME", "k", "renamed")
+        following.says("refuses RENAME k: ERR no such key")
+        wait_until(lambda: replica.info("unexpected_error_replies") == "1", LIMIT_S,
+                   "the command fails in a real replica too")
+        start_over(following, source, replica)
         expect_copy(source)
 
 
