@@ -58,16 +58,16 @@ LONG_LIMIT_S = 7200
 # Unit tests below these folders, or that use these calls, depend on real time and must not starve.
 REAL_TIME_UNITS = ("unit_net_", "unit_server_", "unit_client_", "unit_cli_")
 REAL_TIME_CALLS = re.compile(r"harness/child\.h|base/os/clock\.h|\b(usleep|nanosleep|alarm)\(")
-# Only the long run has these under the sanitizers. They spend their time in the simulator, or in
-# protocol cores that allocate nothing.
+# Only the long run has these under the sanitizers. They spend their time in the simulator, in
+# protocol cores that allocate nothing, or in sweeps that repeat one scenario thousands of times.
 UNSANITIZED_UNITS = re.compile(r"unit_sim_(check_history_linear|crash_crash|fault_damage"
                                r"|fault_faults|history_random|operator_operator)$"
                                r"|unit_core_(.*_random|leaderless_.*_search"
-                               r"|cluster_boot_(boot|known_cluster))$")
+                               r"|cluster_boot_(boot|known_cluster))$"
+                               r"|unit_.*_(nth_failure|flip|wal_recovery|moves_departed)$")
 # ASan's check for uses of a returned stack frame nearly doubles the time of these sweeps, so they
 # have it only in the long run.
-SWEEP_UNITS = re.compile(r"nth_failure|_flip|out_of_memory|wal_recovery|moves_departed|raft_fence"
-                         r"|cross_shard_steps|node_random")
+SWEEP_UNITS = re.compile(r"out_of_memory|raft_fence|cross_shard_steps|node_random")
 # Freed memory is reused sooner than in the long run, which saves a third of the page faults.
 SHORT_ASAN_OPTIONS = "quarantine_size_mb=32:allocator_release_to_os_interval_ms=-1"
 # The long run repeats these with transactions across shards.
@@ -86,7 +86,7 @@ ENVIRONMENT = {
     "UBSAN_OPTIONS": "print_stacktrace=1",
     "CCACHE_DEPEND": "1",  # A cache miss then costs no extra run of the preprocessor.
     "PYTHONUNBUFFERED": "1",
-    "PYTHONDONTWRITEBYTECODE": "1",
+    "PYTHONPYCACHEPREFIX": str(ROOT / "build" / "pycache"),
 }
 # Randomised unit tests run their own default number of seeds unless a variable says otherwise.
 SHORT_ENVIRONMENT = {"RAFT_RUNS": "300", "LEADERLESS_RUNS": "100"}
@@ -341,7 +341,7 @@ def setup_suites(suites, is_long):
         yield build("plants", "quorate-sim", lane=Lane.FIRST)
     if any(suite.name.startswith("upgrade_") for suite in suites):
         # If it cannot be built, the upgrade test alone fails, and says why.
-        for release in ("0.1.0", "0.2.0", "0.3.0"):
+        for release in ("0.1.0", "0.2.0", "0.3.0") if is_long else ("0.1.0", "0.3.0"):
             yield Suite("build", f"release {release}",
                         ["bash", "-c", f"scripts/build_released.sh {release} || true"],
                         judge_exit(), lane=Lane.FIRST)

@@ -63,7 +63,8 @@ def own_right():
               [b"value", 1])
 
 
-@case("an older tool's backup works, but does not count, and doctor says what it lacks")
+@case("an older tool's backup works, but does not count, and doctor says what it lacks",
+      long_only=True)
 def older_tool():
     def findings(program, node=1):
         address = ["--http", f"127.0.0.1:{cluster.http(node)}"]

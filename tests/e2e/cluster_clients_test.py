@@ -403,7 +403,7 @@ def measure(group):
 
 
 def add_case(group, kind, sentence, judge):
-    @case(sentence)
+    @case(sentence, long_only=group == "moved")
     def through():
         judge(measure(group)[kind].judged())
 

@@ -138,7 +138,7 @@ def check_shrunk(text, given, factor):
     equal(failure(replayed(text)[1]), failure(text))
 
 
-@case("a dropped write shrinks to a few operations of one client without faults")
+@case("a dropped write shrinks to a few operations of one client without faults", long_only=True)
 def shrink_selftest():
     code, text, _ = run(SIM, "--plant-selftest", "--shrink", "--tail", 5)
     equal(code, 1)
@@ -148,7 +148,7 @@ def shrink_selftest():
     expect(re.search(r"^ *\d+\.\d{3} VIOLATION of lists", text, re.M), "no trace")
 
 
-@case("a run that does not fail is not shrunk")
+@case("a run that does not fail is not shrunk", long_only=True)
 def shrink_calm():
     code, text, _ = run(SIM, "--seed", 12, "--shrink")
     equal(code, 0)
