@@ -6,14 +6,16 @@
 
 #define LOOKS_PER_PATIENCE 8
 /* All decisions that a crash has left are due at once, and together they could exceed the memory
- * budget. So a large one is delivered only while fewer bytes of large ones are in flight. */
+ * budget. So all but small ones wait while their class has so many bytes in flight. */
 #define IN_FLIGHT_BYTES_MAX ((size_t)1024 * 1024)
 #define SMALL_BYTES_MAX     4096
+#define MEDIUM_BYTES_MAX    (IN_FLIGHT_BYTES_MAX / 4)
 
 /* The calls for one row of a shard. */
 struct task {
     struct lock_recovery *recovery;
-    size_t bytes; /* Its part of `in_flight_bytes`. */
+    enum delivery_class size_class;
+    size_t bytes;
     group_id group;
     struct attempt_id id;
     enum shard_answer wanted;
@@ -21,9 +23,13 @@ struct task {
     bool has_failed;
 };
 
-static bool is_large_delivery(const struct lock_owner *row)
+/* A row that has nothing to deliver counts as small. */
+static enum delivery_class class_of(const struct lock_owner *row)
 {
-    return !row->is_settled && row->deliveries_size > SMALL_BYTES_MAX;
+    if (row->is_settled || row->deliveries_size <= SMALL_BYTES_MAX) {
+        return DELIVERY_SMALL;
+    }
+    return row->deliveries_size <= MEDIUM_BYTES_MAX ? DELIVERY_MEDIUM : DELIVERY_LARGE;
 }
 
 static void task_answered(void *owner, void *detail, const struct call_result *result)
@@ -35,7 +41,7 @@ static void task_answered(void *owner, void *detail, const struct call_result *r
     if (--task->open_count > 0) {
         return;
     }
-    task->recovery->in_flight_bytes -= task->bytes;
+    task->recovery->in_flight_bytes[task->size_class] -= task->bytes;
     const struct cross_shard_host *host = task->recovery->host;
     const struct machine *machine = host->led(host->context, task->group);
     struct lock_owner *row = machine != NULL ? lock_owner_find(machine, task->id) : NULL;
@@ -44,6 +50,8 @@ static void task_answered(void *owner, void *detail, const struct call_result *r
         row->is_settled = true;
         row->recover_at_ms =
             host->now_ms(host->context) + (is_delivery ? host->decision_keep_ms : 0);
+    } else if (row != NULL && class_of(row) != DELIVERY_SMALL) {
+        row->recover_at_ms = host->now_ms(host->context) + row->head.patience_ms;
     }
     heap_free(task);
 }
@@ -113,17 +121,18 @@ static void settle(struct lock_recovery *recovery,
     const int err = is_committed ? lock_owner_read_deliveries(machine, row, &deliveries) : Q_OK;
     if (err != Q_OK) {
         buf_deinit(&deliveries);
-        host->judge_read(host->context, err); /* Else it is repeated after the row's patience. */
+        host->judge_read(host->context, err); /* Else the row is tried again when it is due. */
         return;
     }
     struct task *task = heap_alloc(sizeof *task);
     *task = (struct task){.recovery = recovery,
-                          .bytes = is_large_delivery(row) ? row->deliveries_size : 0,
+                          .size_class = class_of(row),
+                          .bytes = row->deliveries_size,
                           .group = machine->group,
                           .id = row->head.id,
                           .wanted = is_committed ? ANSWER_OK : ANSWER_ABORTED,
                           .open_count = 1};
-    recovery->in_flight_bytes += task->bytes;
+    recovery->in_flight_bytes[task->size_class] += task->bytes;
     struct delivery_iterator iterator = delivery_iterator_of(buf_bytes(&deliveries));
     const uint64_t map_version = is_committed ? iterator.map_version : row->head.map_version;
     for (struct delivery delivery; delivery_next(&iterator, &delivery);) {
@@ -152,6 +161,9 @@ static void look_at(struct lock_recovery *recovery,
     }
     if (!row->is_settled && (row->kind != OWNER_RESERVES || row->state == LOCK_COMMITTED)) {
         recovery->count++;
+        if (class_of(row) != DELIVERY_SMALL) {
+            row->recover_at_ms += host->decision_keep_ms; /* Not while its calls are open. */
+        }
         settle(recovery, machine, row);
     } else if (row->state == LOCK_COMMITTED) {
         send_id(host, NULL, group, (struct request){.op = OP_FORGET, .a = 1}, row->head.id);
@@ -160,8 +172,8 @@ static void look_at(struct lock_recovery *recovery,
     }
 }
 
-/* Of the large deliveries that are due, the one that has waited longest goes first. Otherwise those
- * for a shard that is down would take every turn. False: none is due. */
+/* Of the due decisions whose class has room, the one that has waited longest goes first. Otherwise
+ * those for a shard that is down would take every turn. False: there is none. */
 static bool deliver_oldest(struct lock_recovery *recovery, uint64_t now_ms)
 {
     const struct cross_shard_host *host = recovery->host;
@@ -172,7 +184,8 @@ static bool deliver_oldest(struct lock_recovery *recovery, uint64_t now_ms)
          machine = host->next_led(host->context, &at)) {
         for (size_t i = 0; i < machine->meta.layout.lock_rows; i++) {
             struct lock_owner *row = lock_owner_at(machine, i);
-            if (row != NULL && is_large_delivery(row) &&
+            if (row != NULL && class_of(row) != DELIVERY_SMALL &&
+                recovery->in_flight_bytes[class_of(row)] < IN_FLIGHT_BYTES_MAX &&
                 row->recover_at_ms < (oldest != NULL ? oldest->recover_at_ms : now_ms)) {
                 home = machine;
                 oldest = row;
@@ -211,12 +224,12 @@ void lock_recovery_turn(struct lock_recovery *recovery)
                 continue;
             }
             if (row->recover_at_ms == 0 ||
-                (row->recover_at_ms <= now_ms && !is_large_delivery(row))) {
+                (row->recover_at_ms <= now_ms && class_of(row) == DELIVERY_SMALL)) {
                 look_at(recovery, machine, row, now_ms);
             }
             lock_recovery_watch(recovery);
         }
     }
-    while (recovery->in_flight_bytes < IN_FLIGHT_BYTES_MAX && deliver_oldest(recovery, now_ms)) {
+    while (deliver_oldest(recovery, now_ms)) {
     }
 }

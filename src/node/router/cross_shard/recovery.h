@@ -9,12 +9,15 @@
 
 #include "node/router/cross_shard/host.h"
 
+/* Decisions by the size of their deliveries. None waits for a decision of another class. */
+enum delivery_class { DELIVERY_SMALL, DELIVERY_MEDIUM, DELIVERY_LARGE, DELIVERY_CLASSES };
+
 /* Zeroed but for the host. */
 struct lock_recovery {
     const struct cross_shard_host *host; /* Borrowed. */
     uint64_t look_at_ms;                 /* 0 = no shard that is led here has a transaction. */
-    size_t in_flight_bytes;              /* Of large deliveries that await their answer. */
-    uint64_t count;                      /* Of locks and decisions that it has acted on. */
+    size_t in_flight_bytes[DELIVERY_CLASSES];
+    uint64_t count; /* Of locks and decisions that it has acted on. */
 };
 
 /* A shard that is led here has transactions. */

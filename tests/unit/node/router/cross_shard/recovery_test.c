@@ -164,30 +164,33 @@ static void decide(struct scene *scene, group_id group, size_t size)
 
 TEST(a_large_delivery_is_in_flight_only_once)
 {
-    struct scene scene;
-    scene_open(&scene);
-    decide(&scene, DOWN, 2 * MIB);
-    run_for(&scene, 3 * TIMEOUT_MS);
-    EXPECT(scene.open_bytes_max == 2 * MIB && scene.recovery.count == 3);
-    scene_close(&scene);
+    for (size_t size = MIB / 8; size <= 2 * MIB; size *= 16) {
+        struct scene scene;
+        scene_open(&scene);
+        decide(&scene, DOWN, size);
+        run_for(&scene, 3 * TIMEOUT_MS);
+        EXPECT(scene.open_bytes_max == size && scene.recovery.count == 3);
+        scene_close(&scene);
+    }
 }
 
 TEST(undeliverable_decisions_do_not_starve_the_others)
 {
-    enum { STUCK = 10, SMALL = 100 };
+    enum { STUCK = 10, SMALL = 100, MEDIUM = 50000 };
     struct scene scene;
     scene_open(&scene);
     for (int i = 0; i < STUCK; i++) {
         decide(&scene, DOWN, MIB);
     }
     decide(&scene, HEALTHY, MIB);
+    decide(&scene, HEALTHY, MEDIUM);
     decide(&scene, HEALTHY, SMALL);
     run_for(&scene, 2 * PATIENCE_MS);
-    EXPECT(scene.delivered_bytes == SMALL);
+    EXPECT(scene.delivered_bytes == MEDIUM + SMALL);
     run_for(&scene, TIMEOUT_MS);
     EXPECT(scene.forgotten > 0);
     run_for(&scene, STUCK * TIMEOUT_MS);
-    EXPECT(scene.delivered_bytes == MIB + SMALL && scene.open_bytes_max == MIB);
+    EXPECT(scene.delivered_bytes == MIB + MEDIUM + SMALL && scene.open_bytes_max == MIB);
     scene_close(&scene);
 }
 
