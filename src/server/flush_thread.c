@@ -23,6 +23,7 @@ static void start(void *context, int (*job)(void *argument), void *argument)
     if (thread->has_thread) {
         (void)pthread_setname_np(thread->thread, "flush"); /* For top, perf and `make bench`. */
     } else {
+        atomic_store(&thread->is_awaited, true);
         (void)run(thread); /* The system has no thread left: slow is better than never. */
     }
 }
