@@ -112,7 +112,6 @@ def start_over(following, source, replica):
     equal(following.process.wait(), 1)
     contains(following.process.stderr(), "the copy is incomplete")
     replica.ok("REPLICAOF", "NO", "ONE")
-    replica.ok("CONFIG", "RESETSTAT")
     replica.replicate(source)
     following.start()
     following.says(" from offset ")
@@ -141,6 +140,7 @@ def replay_random(program, rounds):
                 generators = 3 * by_family[number % len(by_family)] + random.choice(by_family)
                 commands = [random.choice(generators + between)() for _ in range(150)]
                 commands = [words for words in commands if not is_known_to_differ(words)]
+                errors = replica.info("unexpected_error_replies")
                 pipeline(source.connection, [*commands[:100], ("MULTI",), *commands[100:105],
                                              ("EXEC",), *commands[105:]])
                 # Keys with a short life could expire between the two readings.
@@ -151,7 +151,7 @@ def replay_random(program, rounds):
                             source.ok("PERSIST", key)
                 source.ok("INCR", "rounds")
                 is_acknowledged = source.ok("WAIT", 2, 1000 * LIMIT_S // 2) == 2
-                if not is_acknowledged and replica.info("unexpected_error_replies") != "0":
+                if not is_acknowledged and replica.info("unexpected_error_replies") != errors:
                     snapshots += 2 + count_reloads(following)
                     start_over(following, source, replica)
                 elif not is_acknowledged:
