@@ -8,8 +8,8 @@
 enum { HOME = 1, DOWN = 2, HEALTHY = 3 };
 
 #define MIB         ((size_t)1024 * 1024)
-#define PATIENCE_MS 1400
-#define TIMEOUT_MS  10000
+#define PATIENCE_MS UINT64_C(1400)
+#define TIMEOUT_MS  UINT64_C(10000)
 #define CALLS_MAX   128
 
 struct open_call {
