@@ -36,6 +36,8 @@
 /* The input blocks of a compaction may take this part of the memory budget. */
 #define COMPACTION_PART    7
 #define PAUSING_BUDGET_MAX ((uint64_t)2 << 30)
+/* Below this budget, even a compaction of small values does not fit beside a large command. */
+#define TIGHT_BUDGET_MAX ((uint64_t)128 << 20)
 
 static uint64_t monotonic_ms(void *context)
 {
@@ -304,13 +306,15 @@ static int open_engines(struct server *server, uint64_t hash_seed, char *error, 
     return result;
 }
 
-/* The write-back cache shares the memory for commands, and keeps at least a quarter of its size. */
+/* The write-back cache shares the memory for commands. It keeps a quarter of its size, and less
+ * only while a command is near the limit. */
 static void lend_memory(void *context, uint64_t bytes)
 {
     struct server *server = context;
     const uint64_t usual = server->config.table_memory;
     const uint64_t limit = server->config.memory.command;
-    const uint64_t left = bytes + usual / 4 < limit ? limit - bytes : usual / 4;
+    const uint64_t least = bytes > limit ? usual / 16 : usual / 4;
+    const uint64_t left = bytes + least < limit ? limit - bytes : least;
     table_resize(server->table, bytes > 0 && left < usual ? left : usual);
     allocator_set_short(bytes > 0);
 }
@@ -325,9 +329,12 @@ static bool must_pause_compactions(const struct config *config)
 static void pause_compactions(void *context, bool is_paused)
 {
     struct server *server = context;
-    rocks_pause_compactions(server->rocks, is_paused);
+    const uint64_t budget = server->config.memory.size;
     if (is_paused) {
+        rocks_pause_compactions(server->rocks, budget < TIGHT_BUDGET_MAX);
         allocator_release(); /* For the pages of a compaction that has just ended. */
+    } else {
+        rocks_resume_compactions(server->rocks);
     }
 }
 

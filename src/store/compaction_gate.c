@@ -25,8 +25,9 @@ static bool wait_until_clear(const struct compaction_gate *gate, const atomic_bo
     return true;
 }
 
-void compaction_gate_close(struct compaction_gate *gate)
+void compaction_gate_close(struct compaction_gate *gate, bool includes_small)
 {
+    atomic_store(&gate->includes_small, includes_small);
     /* A waiting compaction goes first, or a series of large commands would starve it. */
     (void)wait_until_clear(gate, &gate->is_waiting);
     atomic_store(&gate->is_closed, true);
@@ -69,6 +70,12 @@ void compaction_gate_begin(struct compaction_gate *gate, uint64_t input_bytes)
     enter(gate);
 }
 
+static bool may_pass(const struct compaction_gate *gate)
+{
+    return !atomic_load(&gate->includes_small) &&
+           gate->input_bytes + ROW_COPIES * gate->largest_row <= COMPACTION_GATE_SMALL_MAX;
+}
+
 void compaction_gate_step(struct compaction_gate *gate, size_t row_size)
 {
     gate->largest_row = max_u64(gate->largest_row, row_size);
@@ -77,7 +84,7 @@ void compaction_gate_step(struct compaction_gate *gate, size_t row_size)
         if (!is_blocking) {
             (void)try_enter(gate); /* If it fails, the next step finds the gate closed. */
         }
-    } else if (gate->input_bytes + ROW_COPIES * gate->largest_row <= COMPACTION_GATE_SMALL_MAX) {
+    } else if (may_pass(gate)) {
         atomic_store(&gate->is_blocking, false);
     } else if (!is_blocking) {
         enter(gate);

@@ -23,15 +23,17 @@ struct compaction_gate {
     uint64_t wait_max_ms;
 
     atomic_bool is_closed;
-    atomic_bool is_blocking;   /* A compaction runs that may be large, so closing must wait. */
-    atomic_bool is_waiting;    /* A compaction waits for the gate to open. */
-    atomic_bool has_outlasted; /* Closing has waited for this compaction in vain. */
+    atomic_bool includes_small; /* Every compaction counts as large. */
+    atomic_bool is_blocking;    /* A compaction runs that may be large, so closing must wait. */
+    atomic_bool is_waiting;     /* A compaction waits for the gate to open. */
+    atomic_bool has_outlasted;  /* Closing has waited for this compaction in vain. */
     uint64_t input_bytes;
     size_t largest_row;
 };
 
-/* Returns when no large compaction runs, or after `wait_max_ms`, once for each compaction. */
-void compaction_gate_close(struct compaction_gate *gate);
+/* Returns when no large compaction runs, or after `wait_max_ms`, once for each compaction. With
+ * `includes_small` it waits for any compaction. */
+void compaction_gate_close(struct compaction_gate *gate, bool includes_small);
 void compaction_gate_open(struct compaction_gate *gate);
 
 static inline bool compaction_gate_is_closed(const struct compaction_gate *gate)

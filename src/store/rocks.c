@@ -764,14 +764,14 @@ void rocks_limit_compactions(struct engine *engine, uint64_t bytes, const atomic
     rocks_loader_limit_memory(rocks_of(engine)->loader, bytes, is_awaited);
 }
 
-void rocks_pause_compactions(struct engine *engine, bool is_paused)
+void rocks_pause_compactions(struct engine *engine, bool includes_small)
 {
-    struct compaction_gate *gate = rocks_loader_gate(rocks_of(engine)->loader);
-    if (is_paused) {
-        compaction_gate_close(gate);
-    } else {
-        compaction_gate_open(gate);
-    }
+    compaction_gate_close(rocks_loader_gate(rocks_of(engine)->loader), includes_small);
+}
+
+void rocks_resume_compactions(struct engine *engine)
+{
+    compaction_gate_open(rocks_loader_gate(rocks_of(engine)->loader));
 }
 
 const char *rocks_take_filter_error(struct engine *engine)

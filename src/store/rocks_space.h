@@ -48,7 +48,8 @@ void rocks_note_work(struct engine *engine, uint64_t reads, uint64_t written);
  * or more files are there and those values add up to `bytes`, a flush waits for up to 10 s; for up
  * to 1 s if the owner is blocked on it (`*is_awaited`, borrowed). 0 = no limit. */
 void rocks_limit_compactions(struct engine *engine, uint64_t bytes, const atomic_bool *is_awaited);
-/* Closes or opens the gate of store/compaction_gate.h. Closing may wait for a compaction. */
-void rocks_pause_compactions(struct engine *engine, bool is_paused);
+/* Close and open the gate of store/compaction_gate.h. Closing may wait for a compaction. */
+void rocks_pause_compactions(struct engine *engine, bool includes_small);
+void rocks_resume_compactions(struct engine *engine);
 
 #endif
