@@ -449,7 +449,7 @@ static void rocks_close(struct engine *engine)
     }
     struct rocks *rocks = rocks_of(engine);
     if (rocks->loader != NULL) {
-        rocks_pause_compactions(engine, false);
+        rocks_resume_compactions(engine);
     }
     rocks_filter_free(rocks->filter);
     reclaimer_free(rocks->reclaimer);
