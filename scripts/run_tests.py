@@ -86,7 +86,7 @@ ENVIRONMENT = {
     "UBSAN_OPTIONS": "print_stacktrace=1",
     "CCACHE_DEPEND": "1",  # A cache miss then costs no extra run of the preprocessor.
     "PYTHONUNBUFFERED": "1",
-    "PYTHONPYCACHEPREFIX": str(ROOT / "build" / "pycache"),
+    "PYTHONDONTWRITEBYTECODE": "1",
 }
 # Randomised unit tests run their own default number of seeds unless a variable says otherwise.
 SHORT_ENVIRONMENT = {"RAFT_RUNS": "300", "LEADERLESS_RUNS": "100"}
