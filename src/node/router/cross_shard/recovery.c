@@ -215,6 +215,7 @@ void lock_recovery_turn(struct lock_recovery *recovery)
         return;
     }
     recovery->look_at_ms = 0;
+    bool has_due_delivery = false;
     size_t at = 0;
     for (const struct machine *machine = host->next_led(host->context, &at); machine != NULL;
          machine = host->next_led(host->context, &at)) {
@@ -226,10 +227,12 @@ void lock_recovery_turn(struct lock_recovery *recovery)
             if (row->recover_at_ms == 0 ||
                 (row->recover_at_ms <= now_ms && class_of(row) == DELIVERY_SMALL)) {
                 look_at(recovery, machine, row, now_ms);
+            } else if (row->recover_at_ms < now_ms) {
+                has_due_delivery = true;
             }
             lock_recovery_watch(recovery);
         }
     }
-    while (deliver_oldest(recovery, now_ms)) {
+    while (has_due_delivery && deliver_oldest(recovery, now_ms)) {
     }
 }
