@@ -8,20 +8,6 @@
 #define LEADS_SIZE        512
 #define REFILLS_SHOWN_MAX 10
 
-/* A member of an object as text; "-" when it is not there. `scratch` holds numbers. */
-static const char *field(const json_t *object, const char *name, char scratch[24])
-{
-    const json_t *value = json_object_get(object, name);
-    if (json_is_string(value)) {
-        return json_string_value(value);
-    }
-    if (json_is_integer(value)) {
-        (void)snprintf(scratch, 24, "%" JSON_INTEGER_FORMAT, json_integer_value(value));
-        return scratch;
-    }
-    return "-";
-}
-
 /* "1 2 7", or "-". */
 static void join_numbers(const json_t *list, char *out, size_t size)
 {
@@ -45,10 +31,10 @@ static void print_keyspaces(const json_t *keyspaces, FILE *out)
         char a[24];
         char b[24];
         char c[24];
-        (void)fprintf(out, "%-20s %-7s %-10s %-4s %-10s %s\n", field(keyspace, "name", a),
-                      field(keyspace, "number", a), field(keyspace, "engine", b),
-                      field(keyspace, "rf", b), field(keyspace, "placement", c),
-                      field(keyspace, "shards", c));
+        (void)fprintf(out, "%-20s %-7s %-10s %-4s %-10s %s\n", cluster_field(keyspace, "name", a),
+                      cluster_field(keyspace, "number", a), cluster_field(keyspace, "engine", b),
+                      cluster_field(keyspace, "rf", b), cluster_field(keyspace, "placement", c),
+                      cluster_field(keyspace, "shards", c));
     }
 }
 
@@ -56,9 +42,9 @@ static void print_keyspaces(const json_t *keyspaces, FILE *out)
 static void print_time(const json_t *object, FILE *out)
 {
     char a[24];
-    (void)fprintf(out, ", %s s", field(object, "seconds", a));
+    (void)fprintf(out, ", %s s", cluster_field(object, "seconds", a));
     if (json_is_integer(json_object_get(object, "seconds_left"))) {
-        (void)fprintf(out, ", about %s s left", field(object, "seconds_left", a));
+        (void)fprintf(out, ", about %s s left", cluster_field(object, "seconds_left", a));
     }
     (void)fputc('\n', out);
 }
@@ -75,8 +61,8 @@ static void print_progress(const json_t *status, FILE *out)
         const json_t *reshard = json_object_get(keyspace, "reshard");
         if (json_is_object(reshard)) {
             (void)fprintf(out, "keyspace %s goes from %s to %s shards: %lld %% of its keys",
-                          field(keyspace, "name", a), field(keyspace, "shards", b),
-                          field(reshard, "shards", c),
+                          cluster_field(keyspace, "name", a), cluster_field(keyspace, "shards", b),
+                          cluster_field(reshard, "shards", c),
                           (long long)json_integer_value(json_object_get(reshard, "percent")));
             print_time(reshard, out);
         }
@@ -84,7 +70,7 @@ static void print_progress(const json_t *status, FILE *out)
     const json_t *moves = json_object_get(status, "moves");
     if (json_is_object(moves)) {
         (void)fprintf(out, "replicas move to other nodes: %s shards done, %s left",
-                      field(moves, "done", a), field(moves, "left", b));
+                      cluster_field(moves, "done", a), cluster_field(moves, "left", b));
         print_time(moves, out);
     }
 }
@@ -96,7 +82,8 @@ static void print_refills(const json_t *status, FILE *out)
         const json_t *refill = json_array_get(refills, i);
         char a[24];
         char b[24];
-        (void)fprintf(out, "shard %s: %s\n", field(refill, "shard", a), field(refill, "text", b));
+        (void)fprintf(out, "shard %s: %s\n", cluster_field(refill, "shard", a),
+                      cluster_field(refill, "text", b));
     }
     if (json_array_size(refills) > REFILLS_SHOWN_MAX) {
         (void)fprintf(out, "more replicas are behind: see --output json\n");
@@ -114,7 +101,8 @@ static void print_backlog(const json_t *status, FILE *out)
         char c[24];
         if (json_integer_value(json_object_get(peer, "writes")) > 0) {
             (void)fprintf(out, "node %s has still to get %s writes of this one: %s bytes, %lld s\n",
-                          field(peer, "node", a), field(peer, "writes", b), field(peer, "bytes", c),
+                          cluster_field(peer, "node", a), cluster_field(peer, "writes", b),
+                          cluster_field(peer, "bytes", c),
                           (long long)json_integer_value(json_object_get(peer, "age_ms")) / 1000);
         }
     }
@@ -129,7 +117,7 @@ static void print_differences(const json_t *status, FILE *out)
         (void)fprintf(out,
                       "%s keys differ between replicas of this node's leaderless shards, and no "
                       "majority agrees: write them again\n",
-                      field(copies, "differing", a));
+                      cluster_field(copies, "differing", a));
     }
 }
 
@@ -155,7 +143,8 @@ static void print_unavailable(const json_t *status, FILE *out)
         char b[24];
         if (count > 0) {
             (void)fprintf(out, "keyspace %s: %zu of %s shards unavailable\n",
-                          field(keyspace, "name", a), count, field(keyspace, "shards", b));
+                          cluster_field(keyspace, "name", a), count,
+                          cluster_field(keyspace, "shards", b));
         }
     }
 }
@@ -169,7 +158,8 @@ static void print_leader_settings(const json_t *status, FILE *out)
     for (size_t i = 0; i < json_array_size(nodes); i++) {
         const json_t *node = json_array_get(nodes, i);
         if (json_is_true(json_object_get(node, "evicted"))) {
-            (void)fprintf(out, "leaders are evicted from node %s\n", field(node, "number", a));
+            (void)fprintf(out, "leaders are evicted from node %s\n",
+                          cluster_field(node, "number", a));
         }
     }
     const json_t *shards = json_object_get(status, "shards");
@@ -177,8 +167,8 @@ static void print_leader_settings(const json_t *status, FILE *out)
         const json_t *shard =
             i == 0 ? json_object_get(status, "map_group") : json_array_get(shards, i - 1);
         if (json_is_integer(json_object_get(shard, "pinned"))) {
-            (void)fprintf(out, "shard %s is pinned to node %s\n", field(shard, "id", a),
-                          field(shard, "pinned", b));
+            (void)fprintf(out, "shard %s is pinned to node %s\n", cluster_field(shard, "id", a),
+                          cluster_field(shard, "pinned", b));
         }
     }
 }
@@ -192,7 +182,7 @@ static void print_prefixes(const json_t *status, FILE *out)
         char scratch[24];
         if (json_array_size(prefixes) > 0) {
             (void)fprintf(out, "keyspace %s keeps each of these prefixes in one shard: ",
-                          field(keyspace, "name", scratch));
+                          cluster_field(keyspace, "name", scratch));
             (void)json_dumpf(prefixes, out, JSON_ENSURE_ASCII);
             (void)fputc('\n', out);
         }
@@ -219,8 +209,8 @@ static void print_leader_zones(const json_t *status, FILE *out)
             }
         }
         (void)fprintf(out, "keyspace %s prefers zone %s: %zu of %zu leaders are there\n",
-                      field(keyspace, "name", scratch), field(keyspace, "leader_zone", scratch),
-                      in_zone, count);
+                      cluster_field(keyspace, "name", scratch),
+                      cluster_field(keyspace, "leader_zone", scratch), in_zone, count);
     }
 }
 
@@ -236,9 +226,9 @@ static void print_nodes(const json_t *nodes, FILE *out)
         char c[24];
         char numbers[LEADS_SIZE];
         join_numbers(json_object_get(node, "leads"), numbers, sizeof numbers);
-        (void)fprintf(out, "%-5s %-*s %-12s %-6s %s\n", field(node, "number", a), width,
-                      cluster_node_address(node), field(node, "state", b), field(node, "lag", c),
-                      numbers);
+        (void)fprintf(out, "%-5s %-*s %-12s %-6s %s\n", cluster_field(node, "number", a), width,
+                      cluster_node_address(node), cluster_field(node, "state", b),
+                      cluster_field(node, "lag", c), numbers);
     }
 }
 
@@ -249,7 +239,7 @@ static void print_table(const json_t *status, FILE *out)
     char c[24];
     char d[24];
     char numbers[LEADS_SIZE];
-    (void)fprintf(out, "%s\n", field(status, "verdict", a));
+    (void)fprintf(out, "%s\n", cluster_field(status, "verdict", a));
     char upgrade[UPGRADE_SUMMARY_SIZE];
     if (upgrade_summarize(json_object_get(status, "upgrade"), upgrade)) {
         (void)fprintf(out, "%s\n", upgrade);
@@ -274,10 +264,10 @@ static void print_table(const json_t *status, FILE *out)
         char e[24];
         char f[24];
         join_numbers(json_object_get(shard, "replicas"), numbers, sizeof numbers);
-        (void)fprintf(out, "%-6s %-12s %-7s %-12s %-8s %-12s %s\n", field(shard, "id", a),
-                      field(shard, "keyspace", b), field(shard, "leader", c), numbers,
-                      field(shard, "term", d), field(shard, "commit", e),
-                      field(shard, "applied", f));
+        (void)fprintf(out, "%-6s %-12s %-7s %-12s %-8s %-12s %s\n", cluster_field(shard, "id", a),
+                      cluster_field(shard, "keyspace", b), cluster_field(shard, "leader", c),
+                      numbers, cluster_field(shard, "term", d), cluster_field(shard, "commit", e),
+                      cluster_field(shard, "applied", f));
     }
 }
 
@@ -290,28 +280,28 @@ static void print_plain(const json_t *status, FILE *out)
     char d[24];
     char e[24];
     char numbers[LEADS_SIZE];
-    (void)fprintf(out, "verdict\t%s\n", field(status, "verdict", a));
+    (void)fprintf(out, "verdict\t%s\n", cluster_field(status, "verdict", a));
     const json_t *nodes = json_object_get(status, "nodes");
     for (size_t i = 0; i < json_array_size(nodes); i++) {
         const json_t *node = json_array_get(nodes, i);
         join_numbers(json_object_get(node, "leads"), numbers, sizeof numbers);
-        (void)fprintf(out, "node\t%s\t%s\t%s\t%s\t%s\n", field(node, "number", a),
-                      cluster_node_address(node), field(node, "state", b), numbers,
-                      field(node, "lag", c));
+        (void)fprintf(out, "node\t%s\t%s\t%s\t%s\t%s\n", cluster_field(node, "number", a),
+                      cluster_node_address(node), cluster_field(node, "state", b), numbers,
+                      cluster_field(node, "lag", c));
     }
     const json_t *keyspaces = json_object_get(status, "keyspaces");
     for (size_t i = 0; i < json_array_size(keyspaces); i++) {
         const json_t *keyspace = json_array_get(keyspaces, i);
-        (void)fprintf(out, "keyspace\t%s\t%s\t%s\t%s\n", field(keyspace, "name", a),
-                      field(keyspace, "number", b), field(keyspace, "rf", c),
-                      field(keyspace, "shards", d));
+        (void)fprintf(out, "keyspace\t%s\t%s\t%s\t%s\n", cluster_field(keyspace, "name", a),
+                      cluster_field(keyspace, "number", b), cluster_field(keyspace, "rf", c),
+                      cluster_field(keyspace, "shards", d));
     }
     const json_t *shards = json_object_get(status, "shards");
     for (size_t i = 0; i < json_array_size(shards); i++) {
         const json_t *shard = json_array_get(shards, i);
-        (void)fprintf(out, "shard\t%s\t%s\t%s\t%s\t%s\n", field(shard, "id", a),
-                      field(shard, "leader", b), field(shard, "term", c), field(shard, "commit", d),
-                      field(shard, "applied", e));
+        (void)fprintf(out, "shard\t%s\t%s\t%s\t%s\t%s\n", cluster_field(shard, "id", a),
+                      cluster_field(shard, "leader", b), cluster_field(shard, "term", c),
+                      cluster_field(shard, "commit", d), cluster_field(shard, "applied", e));
     }
 }
 
