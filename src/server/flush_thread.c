@@ -17,13 +17,13 @@ static void start(void *context, int (*job)(void *argument), void *argument)
     thread->job = job;
     thread->argument = argument;
     atomic_store(&thread->is_done, false);
-    atomic_store(&thread->is_urgent, false);
-    atomic_store(&thread->is_awaited, false);
+    atomic_store(&thread->urgency.is_urgent, false);
+    atomic_store(&thread->urgency.is_awaited, false);
     thread->has_thread = thread_start(&thread->thread, run, thread) == 0;
     if (thread->has_thread) {
         (void)pthread_setname_np(thread->thread, "flush"); /* For top, perf and `make bench`. */
     } else {
-        atomic_store(&thread->is_awaited, true);
+        atomic_store(&thread->urgency.is_awaited, true);
         (void)run(thread); /* The system has no thread left: slow is better than never. */
     }
 }
@@ -32,13 +32,13 @@ static bool finish(void *context, enum flusher_need need, int *out_result)
 {
     struct flush_thread *thread = context;
     if (need != FLUSHER_ANY_TIME) {
-        atomic_store(&thread->is_urgent, true);
+        atomic_store(&thread->urgency.is_urgent, true);
     }
     if (need != FLUSHER_NOW && !atomic_load(&thread->is_done)) {
         return false;
     }
     if (thread->has_thread) {
-        atomic_store(&thread->is_awaited, true);
+        atomic_store(&thread->urgency.is_awaited, true);
         Q_CHECK(pthread_join(thread->thread, NULL) == 0);
     }
     *out_result = thread->result;

@@ -2,6 +2,7 @@
 #ifndef Q_SERVER_FLUSH_THREAD_H
 #define Q_SERVER_FLUSH_THREAD_H
 
+#include "store/rocks_below_table.h"
 #include "store/table.h"
 
 #include <pthread.h>
@@ -14,8 +15,7 @@ struct flush_thread {
     void *argument;
     int result;
     atomic_bool is_done;
-    atomic_bool is_urgent;  /* For the job to look at: it is not to take its time. */
-    atomic_bool is_awaited; /* Likewise: the table's thread is blocked until the job ends. */
+    struct flush_urgency urgency; /* For the job to look at. */
 };
 
 /* `thread` is the caller's memory, and outlives the table. */

@@ -33,11 +33,11 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-/* The input blocks of a compaction may take this part of the memory budget. */
-#define COMPACTION_PART    7
-#define PAUSING_BUDGET_MAX ((uint64_t)2 << 30)
-/* Below this budget, even a compaction of small values does not fit beside a large command. */
-#define TIGHT_BUDGET_MAX ((uint64_t)128 << 20)
+/* Parts of the memory budget: for the input rows of a compaction, and for a whole compaction that
+ * runs beside a large command. */
+#define COMPACTION_PART       7
+#define SMALL_COMPACTION_PART 32
+#define PAUSING_BUDGET_MAX    ((uint64_t)2 << 30)
 
 static uint64_t monotonic_ms(void *context)
 {
@@ -288,12 +288,14 @@ static int open_engines(struct server *server, uint64_t hash_seed, char *error, 
 {
     char path[sizeof server->config.data_directory + 8];
     (void)snprintf(path, sizeof path, "%s/db", server->config.data_directory);
-    const int result =
-        rocks_open_below_table(path, server->config.memory.block_cache,
-                               &server->flush_thread.is_urgent, &server->rocks, error, error_size);
+    const struct memory_budget *budget = &server->config.memory;
+    const struct rocks_settings settings = {.urgency = &server->flush_thread.urgency,
+                                            .cache_size = budget->block_cache,
+                                            .level0_rows_max = budget->size / COMPACTION_PART,
+                                            .small_compaction_max =
+                                                budget->size / SMALL_COMPACTION_PART};
+    const int result = rocks_open_below_table(path, &settings, &server->rocks, error, error_size);
     if (result == Q_OK) {
-        rocks_limit_compactions(server->rocks, server->config.memory.size / COMPACTION_PART,
-                                &server->flush_thread.is_awaited);
         const struct table_options options = {.memory_max = server->config.table_memory,
                                               .hash_seed = hash_seed,
                                               .flusher = flush_thread_init(&server->flush_thread)};
@@ -329,9 +331,8 @@ static bool must_pause_compactions(const struct config *config)
 static void pause_compactions(void *context, bool is_paused)
 {
     struct server *server = context;
-    const uint64_t budget = server->config.memory.size;
     if (is_paused) {
-        rocks_pause_compactions(server->rocks, budget < TIGHT_BUDGET_MAX);
+        rocks_pause_compactions(server->rocks);
         allocator_release(); /* For the pages of a compaction that has just ended. */
     } else {
         rocks_resume_compactions(server->rocks);

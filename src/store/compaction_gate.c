@@ -25,9 +25,8 @@ static bool wait_until_clear(const struct compaction_gate *gate, const atomic_bo
     return true;
 }
 
-void compaction_gate_close(struct compaction_gate *gate, bool includes_small)
+void compaction_gate_close(struct compaction_gate *gate)
 {
-    atomic_store(&gate->includes_small, includes_small);
     /* A waiting compaction goes first, or a series of large commands would starve it. */
     (void)wait_until_clear(gate, &gate->is_waiting);
     atomic_store(&gate->is_closed, true);
@@ -62,18 +61,17 @@ static void enter(struct compaction_gate *gate)
     atomic_store(&gate->is_waiting, false);
 }
 
-void compaction_gate_begin(struct compaction_gate *gate, uint64_t input_bytes)
+void compaction_gate_begin(struct compaction_gate *gate, uint64_t base_bytes)
 {
     atomic_store(&gate->has_outlasted, false);
-    gate->input_bytes = input_bytes;
+    gate->base_bytes = base_bytes;
     gate->largest_row = 0;
     enter(gate);
 }
 
 static bool may_pass(const struct compaction_gate *gate)
 {
-    return !atomic_load(&gate->includes_small) &&
-           gate->input_bytes + ROW_COPIES * gate->largest_row <= COMPACTION_GATE_SMALL_MAX;
+    return gate->base_bytes + ROW_COPIES * gate->largest_row <= gate->small_max;
 }
 
 void compaction_gate_step(struct compaction_gate *gate, size_t row_size)

@@ -96,16 +96,6 @@ int rocks_open_to_read(const char *directory,
                        struct engine **out_engine,
                        char *error,
                        size_t error_size);
-/* As rocks_open, for few and large batches: disjoint range deletions first, then each key once,
- * both ascending; not empty. A batch is persistent when its write returns, and that takes its time
- * unless `*is_urgent` (borrowed). It uses no write buffers, so its memory is `cache_size` bytes of
- * blocks, indexes and filters, and what one compaction needs. */
-int rocks_open_below_table(const char *directory,
-                           size_t cache_size,
-                           const atomic_bool *is_urgent,
-                           struct engine **out_engine,
-                           char *error,
-                           size_t error_size);
 
 /* In memory, for the simulator and tests. Keeps an undo journal since the last flush. */
 struct engine *memory_engine_new(void);

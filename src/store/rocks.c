@@ -11,11 +11,13 @@
 #include "store/compaction_gate.h"
 #include "store/disk_speed.h"
 #include "store/engine.h"
+#include "store/rocks_below_table.h"
 #include "store/rocks_fetch.h"
 #include "store/rocks_filter.h"
 #include "store/rocks_ingester.h"
 #include "store/rocks_level0.h"
 #include "store/rocks_load.h"
+#include "store/rocks_options.h"
 #include "store/rocks_reclaim.h"
 
 #include <rocksdb/c.h>
@@ -252,9 +254,7 @@ static int rocks_get_persisted(struct engine *engine,
                                struct engine_value *out_value)
 {
     /* A flush that failed in the background says so nowhere else until the next write. */
-    uint64_t errors = 0;
-    if (rocksdb_property_int(rocks_of(engine)->db, "rocksdb.background-errors", &errors) == 0 &&
-        errors > 0) {
+    if (rocks_number(rocks_of(engine)->db, "rocksdb.background-errors") > 0) {
         return background_error(rocks_of(engine));
     }
     return get_with(engine, rocks_of(engine)->read_persisted, key, out_value);
@@ -526,7 +526,7 @@ struct open_mode {
     size_t cache_size;
     size_t filter_size;
     bool to_read;
-    const atomic_bool *is_urgent; /* Not NULL: below the table. */
+    const struct rocks_settings *settings; /* Not NULL: below the table. */
 };
 
 static int open_in(const char *directory,
@@ -557,8 +557,8 @@ static int open_in(const char *directory,
     struct rocks *rocks = heap_alloc(sizeof *rocks);
     rocks->engine.ops = &ops;
     rocks->options = make_options(mode.cache_size);
-    if (mode.is_urgent != NULL) {
-        rocks->loader = rocks_loader_new(directory, rocks->options, mode.is_urgent);
+    if (mode.settings != NULL) {
+        rocks->loader = rocks_loader_new(directory, rocks->options, mode.settings);
     }
     rocks->cache_size = mode.cache_size;
     rocks->read = new_read_options(READ_TIER_ALL);
@@ -608,15 +608,15 @@ int rocks_open_to_read(const char *directory,
 }
 
 int rocks_open_below_table(const char *directory,
-                           size_t cache_size,
-                           const atomic_bool *is_urgent,
+                           const struct rocks_settings *settings,
                            struct engine **out_engine,
                            char *error,
                            size_t error_size)
 {
-    const size_t filter_size = cache_size / FILTER_PART;
-    const struct open_mode mode = {
-        .cache_size = cache_size - filter_size, .filter_size = filter_size, .is_urgent = is_urgent};
+    const size_t filter_size = settings->cache_size / FILTER_PART;
+    const struct open_mode mode = {.cache_size = settings->cache_size - filter_size,
+                                   .filter_size = filter_size,
+                                   .settings = settings};
     return open_in(directory, mode, out_engine, error, error_size);
 }
 
@@ -759,14 +759,9 @@ void rocks_note_work(struct engine *engine, uint64_t reads, uint64_t written)
     rocks_loader_note_work(rocks_of(engine)->loader, reads, written);
 }
 
-void rocks_limit_compactions(struct engine *engine, uint64_t bytes, const atomic_bool *is_awaited)
+void rocks_pause_compactions(struct engine *engine)
 {
-    rocks_loader_limit_memory(rocks_of(engine)->loader, bytes, is_awaited);
-}
-
-void rocks_pause_compactions(struct engine *engine, bool includes_small)
-{
-    compaction_gate_close(rocks_loader_gate(rocks_of(engine)->loader), includes_small);
+    compaction_gate_close(rocks_loader_gate(rocks_of(engine)->loader));
 }
 
 void rocks_resume_compactions(struct engine *engine)

@@ -24,6 +24,11 @@
 #define BEHIND_PENDING ((uint64_t)1 << 30)
 #define LATE_PENDING   (BEHIND_PENDING / 2)
 
+/* Besides its rows, a compaction holds a data block, an index block and iterators for each input
+ * file. Its output has a buffer of 1 MiB, which is copied as it grows. */
+#define INPUT_FILE_BYTES ((uint64_t)16 * 1024)
+#define OUTPUT_BYTES     ((uint64_t)2 * 1024 * 1024)
+
 static unsigned trigger_of(bool is_batching)
 {
     return is_batching ? BATCH_FILES : DEFAULT_FILES;
@@ -70,24 +75,30 @@ enum compaction_backlog rocks_level0_backlog(rocksdb_t *db,
     return is_late ? BACKLOG_LATE : BACKLOG_NONE;
 }
 
-void rocks_level0_note_file(struct level0_memory *memory, uint64_t largest_value)
+void rocks_level0_note_file(struct level0_memory *memory, uint64_t largest_row)
 {
     memmove(memory->largest + 1, memory->largest, sizeof memory->largest - sizeof *memory->largest);
-    memory->largest[0] = largest_value;
+    memory->largest[0] = largest_row;
 }
 
-uint64_t rocks_level0_block_bytes(const struct level0_memory *memory, uint64_t files)
+/* Files that are no longer remembered count as the mean of the others. */
+static uint64_t row_bytes(const struct level0_memory *memory, uint64_t files)
 {
     uint64_t sum = 0;
     for (size_t i = 0; i < files && i < LEVEL0_REMEMBERED_FILES; i++) {
         sum += memory->largest[i];
     }
-    return sum;
+    return files > LEVEL0_REMEMBERED_FILES ? sum * files / LEVEL0_REMEMBERED_FILES : sum;
+}
+
+uint64_t rocks_level0_compaction_bytes(const struct level0_memory *memory, uint64_t files)
+{
+    return row_bytes(memory, files) + files * INPUT_FILE_BYTES + OUTPUT_BYTES;
 }
 
 static bool reaches_limit(const struct level0_memory *memory, uint64_t files)
 {
-    return memory->limit != 0 && rocks_level0_block_bytes(memory, files) >= memory->limit;
+    return memory->limit != 0 && row_bytes(memory, files) >= memory->limit;
 }
 
 bool rocks_level0_is_crowded(const struct level0_memory *memory, uint64_t files)

@@ -30,16 +30,17 @@ enum compaction_backlog rocks_level0_backlog(rocksdb_t *db,
                                              struct level0_size level,
                                              bool is_batching);
 
-/* A compaction of level 0 holds one block of each file, and a block contains whole values. */
+/* A compaction of level 0 holds one block of each file, and a block contains whole rows. */
 #define LEVEL0_REMEMBERED_FILES 32
 struct level0_memory {
-    uint64_t limit;                            /* For these blocks, in bytes; 0 = none. */
-    uint64_t largest[LEVEL0_REMEMBERED_FILES]; /* Values of the last files, newest first. */
+    uint64_t limit;                            /* For these rows, in bytes; 0 = none. */
+    uint64_t largest[LEVEL0_REMEMBERED_FILES]; /* Rows of the last files, newest first. */
 };
-void rocks_level0_note_file(struct level0_memory *memory, uint64_t largest_value);
-/* The most that the blocks of the last `files` take. Files from before the start count as 0. */
-uint64_t rocks_level0_block_bytes(const struct level0_memory *memory, uint64_t files);
-/* Whether a compaction of so many files is due, and its blocks reach the limit. */
+void rocks_level0_note_file(struct level0_memory *memory, uint64_t largest_row);
+/* About how many bytes a compaction of the last `files` holds before it has written a row. The rows
+ * of files from before the start count as 0. */
+uint64_t rocks_level0_compaction_bytes(const struct level0_memory *memory, uint64_t files);
+/* Whether a compaction of so many files is due, and their rows reach the limit. */
 bool rocks_level0_is_crowded(const struct level0_memory *memory, uint64_t files);
 /* Whether a large batch of files like the last ones stays below the limit. */
 bool rocks_level0_may_batch(const struct level0_memory *memory);

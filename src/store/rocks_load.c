@@ -61,14 +61,13 @@ struct rocks_loader {
     const rocksdb_options_t *options;
     rocksdb_options_t *plain_options; /* Owned: the same without compression. */
     unsigned plain_left;              /* Files that are still to be written with those. */
-    const atomic_bool *is_urgent;     /* Of a flush. */
-    const atomic_bool *is_awaited;    /* Likewise; set with `level0.limit`. */
+    const struct flush_urgency *urgency;
     struct pacer loading;
     struct pacer scanning;
     struct pacer compacting; /* One compaction runs at a time. */
     struct compaction_gate gate;
     struct level0_memory level0;   /* The flusher's. */
-    _Atomic uint64_t level0_bytes; /* Of its blocks, with the last file. */
+    _Atomic uint64_t level0_bytes; /* What its compaction would hold, with the last file. */
     atomic_bool forbids_batching;
     _Atomic uint64_t reads; /* Of the owner. */
     _Atomic uint64_t written;
@@ -168,7 +167,7 @@ uint64_t rocks_loader_check_backlog(struct rocks_loader *loader, rocksdb_t *db, 
     if (backlog != BACKLOG_FULL || compaction_gate_is_closed(&loader->gate)) {
         return 0;
     }
-    const bool may_wait_long = is_crowded && !atomic_load(loader->is_awaited);
+    const bool may_wait_long = is_crowded && !atomic_load(&loader->urgency->is_awaited);
     return may_wait_long && rocks_is_compacting(db) ? CROWDED_WAIT_MS : FULL_WAIT_MS;
 }
 
@@ -178,14 +177,6 @@ void rocks_loader_throttle(struct rocks_loader *loader, rocksdb_t *db, bool is_b
     while (rocks_loader_check_backlog(loader, db, is_batching) > clock_monotonic_ms() - began_ms) {
         (void)usleep(PAUSE_US);
     }
-}
-
-void rocks_loader_limit_memory(struct rocks_loader *loader,
-                               uint64_t bytes,
-                               const atomic_bool *is_awaited)
-{
-    loader->level0.limit = bytes;
-    loader->is_awaited = is_awaited;
 }
 
 bool rocks_loader_may_batch(const struct rocks_loader *loader)
@@ -217,11 +208,11 @@ static uint64_t size_of(const struct engine_operation *operations, size_t count)
     return size;
 }
 
-static uint64_t largest_value(const struct engine_operation *operations, size_t count)
+static uint64_t largest_row(const struct engine_operation *operations, size_t count)
 {
     uint64_t largest = 0;
     for (size_t i = 0; i < count; i++) {
-        largest = max_u64(largest, operations[i].value.size);
+        largest = max_u64(largest, operations[i].key.size + operations[i].value.size);
     }
     return largest;
 }
@@ -230,9 +221,9 @@ static uint64_t largest_value(const struct engine_operation *operations, size_t 
  * compaction may have ended while the file was written. */
 static void note_file(struct rocks_loader *loader, rocksdb_t *db, uint64_t largest)
 {
-    const uint64_t files = rocks_level0_measure(db).files;
-    atomic_store(&loader->level0_bytes, rocks_level0_block_bytes(&loader->level0, files) + largest);
     rocks_level0_note_file(&loader->level0, largest);
+    const uint64_t files = rocks_level0_measure(db).files + 1;
+    atomic_store(&loader->level0_bytes, rocks_level0_compaction_bytes(&loader->level0, files));
     atomic_store(&loader->forbids_batching, !rocks_level0_may_batch(&loader->level0));
 }
 
@@ -280,7 +271,8 @@ static char *write_file(struct rocks_loader *loader,
                                                &error);
             break;
         }
-        if (must_pause(&loader->loading, loader->is_urgent, o->key.size + o->value.size)) {
+        if (must_pause(&loader->loading, &loader->urgency->is_urgent,
+                       o->key.size + o->value.size)) {
             pause_work(loader, &loader->loading,
                        atomic_load(&loader->written) - written <= within * i / count);
         }
@@ -303,7 +295,7 @@ static void read_into_cache(struct rocks_loader *loader)
     }
     uint8_t piece[16 * LOOK_SIZE];
     while (read(fd, piece, sizeof piece) > 0) {
-        if (must_pause(&loader->loading, loader->is_urgent, sizeof piece)) {
+        if (must_pause(&loader->loading, &loader->urgency->is_urgent, sizeof piece)) {
             pause_work(loader, &loader->loading, false);
         }
     }
@@ -360,7 +352,7 @@ static char *ingest_file(const char *path, rocksdb_t *db, bool does_overlap)
 
 struct rocks_loader *rocks_loader_new(const char *directory,
                                       rocksdb_options_t *options,
-                                      const atomic_bool *is_urgent)
+                                      const struct rocks_settings *settings)
 {
     const size_t path_size = strlen(directory) + sizeof FILE_NAME;
     struct rocks_loader *loader = heap_alloc(sizeof *loader + path_size);
@@ -368,7 +360,9 @@ struct rocks_loader *rocks_loader_new(const char *directory,
     loader->options = options;
     loader->plain_options = rocksdb_options_create_copy(options);
     rocksdb_options_set_compression(loader->plain_options, rocksdb_no_compression);
-    loader->is_urgent = is_urgent;
+    loader->urgency = settings->urgency;
+    loader->level0.limit = settings->level0_rows_max;
+    loader->gate.small_max = settings->small_compaction_max;
     loader->gate.wait_max_ms = GATE_WAIT_MS;
     rocksdb_compactionfilterfactory_t *factory =
         rocksdb_compactionfilterfactory_create(loader, factory_gone, begin_compaction, filter_name);
@@ -424,7 +418,7 @@ char *rocks_load(struct rocks_loader *loader,
         return error;
     }
     read_into_cache(loader);
-    note_file(loader, db, largest_value(operations, count));
+    note_file(loader, db, largest_row(operations, count));
     /* A failure leaves the file, for the next open. */
     return ingest_file(loader->path, db, overlaps(db, operations, count));
 }

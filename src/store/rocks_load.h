@@ -8,18 +8,18 @@
 #ifndef Q_STORE_ROCKS_LOAD_H
 #define Q_STORE_ROCKS_LOAD_H
 
-#include "store/engine.h"
+#include "store/rocks_below_table.h"
 
 #include <rocksdb/c.h>
 
 struct compaction_gate;
 struct rocks_loader;
 
-/* Before the database is opened with `options`, which are borrowed, as `is_urgent` is. The caller
- * owns it, and frees it after the database is closed. */
+/* Before the database is opened with `options`, which are borrowed. The caller owns it, and frees
+ * it after the database is closed. */
 struct rocks_loader *rocks_loader_new(const char *directory,
                                       rocksdb_options_t *options,
-                                      const atomic_bool *is_urgent);
+                                      const struct rocks_settings *settings);
 void rocks_loader_free(struct rocks_loader *loader);
 /* While it is set, compactions are not paced. */
 atomic_bool *rocks_loader_hurry(struct rocks_loader *loader);
@@ -31,10 +31,6 @@ void rocks_loader_pace_scan(struct rocks_loader *loader, size_t size);
 /* See rocks_note_work. */
 void rocks_loader_note_work(struct rocks_loader *loader, uint64_t reads, uint64_t written);
 
-/* See rocks_limit_compactions. */
-void rocks_loader_limit_memory(struct rocks_loader *loader,
-                               uint64_t bytes,
-                               const atomic_bool *is_awaited);
 /* In any thread: see rocks_level0_may_batch. */
 bool rocks_loader_may_batch(const struct rocks_loader *loader);
 

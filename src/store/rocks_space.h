@@ -44,12 +44,8 @@ void rocks_reclaim(struct engine *engine, struct reclaim_order order);
 /* How many rows the owner has read, and how many bytes it has written, since any start. Flushes and
  * compactions slow down while these rise, as far as they can without falling behind. */
 void rocks_note_work(struct engine *engine, uint64_t reads, uint64_t written);
-/* Before the first write. A compaction holds the largest value of each file in level 0. While four
- * or more files are there and those values add up to `bytes`, a flush waits for up to 10 s; for up
- * to 1 s if the owner is blocked on it (`*is_awaited`, borrowed). 0 = no limit. */
-void rocks_limit_compactions(struct engine *engine, uint64_t bytes, const atomic_bool *is_awaited);
 /* Close and open the gate of store/compaction_gate.h. Closing may wait for a compaction. */
-void rocks_pause_compactions(struct engine *engine, bool includes_small);
+void rocks_pause_compactions(struct engine *engine);
 void rocks_resume_compactions(struct engine *engine);
 
 #endif

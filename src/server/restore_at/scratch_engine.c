@@ -17,7 +17,9 @@
 #define BLOCK_CACHE_SIZE   ((size_t)16 * 1024 * 1024)
 
 /* No client waits beside a restore, so flushes and compactions are never paced. */
-static const atomic_bool ALWAYS_URGENT = true;
+static const struct flush_urgency ALWAYS_URGENT = {.is_urgent = true};
+static const struct rocks_settings SETTINGS = {.urgency = &ALWAYS_URGENT,
+                                               .cache_size = BLOCK_CACHE_SIZE};
 
 static void describe(
     const char *parent, bool is_full, const char *cause, char *error, size_t error_size)
@@ -48,8 +50,7 @@ bool scratch_engine_open(struct scratch_engine *scratch,
     }
     const char *path = scratch_directory_path(scratch->directory);
     char cause[600];
-    const int err = rocks_open_below_table(path, BLOCK_CACHE_SIZE, &ALWAYS_URGENT, &scratch->rocks,
-                                           cause, sizeof cause);
+    const int err = rocks_open_below_table(path, &SETTINGS, &scratch->rocks, cause, sizeof cause);
     if (err != Q_OK) {
         describe(parent, err == Q_ENOSPC, cause, error, error_size);
         return false;

@@ -6,8 +6,12 @@
 #include <unistd.h>
 
 #define PATIENT_MS 60000
-#define SMALL      COMPACTION_GATE_SMALL_MAX
-#define LARGE      (COMPACTION_GATE_SMALL_MAX + 1)
+#define SMALL      1000
+#define LARGE      (SMALL + 1)
+#define GATE                                                                                       \
+    {                                                                                              \
+        .wait_max_ms = PATIENT_MS, .small_max = SMALL                                              \
+    }
 
 struct compaction {
     struct compaction_gate gate;
@@ -70,10 +74,10 @@ static void finish(struct compaction *compaction)
 
 TEST(a_small_compaction_goes_on_until_a_row_would_make_it_large)
 {
-    struct compaction compaction = {.gate.wait_max_ms = PATIENT_MS, .size = SMALL};
+    struct compaction compaction = {.gate = GATE, .size = SMALL};
     start(&compaction);
     require_progress(&compaction);
-    compaction_gate_close(&compaction.gate, false);
+    compaction_gate_close(&compaction.gate);
     EXPECT(!atomic_load(&compaction.gate.has_outlasted));
     require_progress(&compaction);
     atomic_store(&compaction.row_size, 1);
@@ -83,39 +87,34 @@ TEST(a_small_compaction_goes_on_until_a_row_would_make_it_large)
     finish(&compaction);
 }
 
-TEST(closing_waits_until_a_large_or_included_compaction_has_freed_its_memory)
+TEST(closing_waits_until_a_large_compaction_has_freed_its_memory)
 {
-    for (int is_small = 0; is_small < 2; is_small++) {
-        struct compaction compaction = {.gate.wait_max_ms = PATIENT_MS,
-                                        .size = is_small ? SMALL : LARGE,
-                                        .closed_rows_max = 200};
-        start(&compaction);
-        require_progress(&compaction);
-        compaction_gate_close(&compaction.gate, is_small);
-        EXPECT(!atomic_load(&compaction.has_memory));
-        finish(&compaction);
-    }
+    struct compaction compaction = {.gate = GATE, .size = LARGE, .closed_rows_max = 200};
+    start(&compaction);
+    require_progress(&compaction);
+    compaction_gate_close(&compaction.gate);
+    EXPECT(!atomic_load(&compaction.has_memory));
+    finish(&compaction);
 }
 
 TEST(a_new_compaction_waits_for_the_gate_and_uses_the_shortest_opening)
 {
-    struct compaction compaction = {
-        .gate.wait_max_ms = PATIENT_MS, .size = LARGE, .closed_rows_max = 200};
-    compaction_gate_close(&compaction.gate, false);
+    struct compaction compaction = {.gate = GATE, .size = LARGE, .closed_rows_max = 200};
+    compaction_gate_close(&compaction.gate);
     start(&compaction);
     require_waiting(&compaction);
     EXPECT(!atomic_load(&compaction.has_memory));
     compaction_gate_open(&compaction.gate);
-    compaction_gate_close(&compaction.gate, false);
+    compaction_gate_close(&compaction.gate);
     EXPECT(atomic_load(&compaction.rows) >= 200 && !atomic_load(&compaction.has_memory));
     finish(&compaction);
 }
 
 TEST(neither_side_waits_for_ever)
 {
-    struct compaction_gate gate = {.wait_max_ms = 5};
+    struct compaction_gate gate = {.wait_max_ms = 5, .small_max = SMALL};
     compaction_gate_begin(&gate, LARGE);
-    compaction_gate_close(&gate, false);
+    compaction_gate_close(&gate);
     EXPECT(atomic_load(&gate.has_outlasted));
     compaction_gate_end(&gate);
     compaction_gate_begin(&gate, LARGE);
@@ -123,6 +122,6 @@ TEST(neither_side_waits_for_ever)
 }
 
 TEST_MAIN(CASE(a_small_compaction_goes_on_until_a_row_would_make_it_large),
-          CASE(closing_waits_until_a_large_or_included_compaction_has_freed_its_memory),
+          CASE(closing_waits_until_a_large_compaction_has_freed_its_memory),
           CASE(a_new_compaction_waits_for_the_gate_and_uses_the_shortest_opening),
           CASE(neither_side_waits_for_ever))

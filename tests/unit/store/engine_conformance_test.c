@@ -36,8 +36,9 @@ static void subject_open(struct subject *subject, size_t which)
     }
     const struct table_options options = {.memory_max = (size_t)1 << 20,
                                           .flusher = flush_thread_init(&subject->thread)};
-    REQUIRE(rocks_open_below_table(subject->directory.path, ROCKS_CACHE_SIZE_DEFAULT,
-                                   &subject->thread.is_urgent, &subject->below, error,
+    const struct rocks_settings settings = {.urgency = &subject->thread.urgency,
+                                            .cache_size = ROCKS_CACHE_SIZE_DEFAULT};
+    REQUIRE(rocks_open_below_table(subject->directory.path, &settings, &subject->below, error,
                                    sizeof error) == Q_OK);
     subject->engine = table_new(subject->below, &options);
 }

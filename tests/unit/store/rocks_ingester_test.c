@@ -3,6 +3,7 @@
 #include "harness/temporary_directory.h"
 #include "harness/test.h"
 #include "store/ingester.h"
+#include "store/rocks_below_table.h"
 #include "store/rocks_ingester.h"
 
 #include <stdio.h>
@@ -14,7 +15,7 @@
 
 struct scene {
     struct temporary_directory directory;
-    atomic_bool is_urgent;
+    struct flush_urgency urgency;
     struct engine *rocks;
     struct engine *table;
     struct ingester *ingester;
@@ -45,8 +46,8 @@ static void start(struct scene *scene)
     char path[256];
     char error[512];
     (void)snprintf(path, sizeof path, "%s/db", scene->directory.path);
-    REQUIRE(rocks_open_below_table(path, 1 << 20, &scene->is_urgent, &scene->rocks, error,
-                                   sizeof error) == Q_OK);
+    const struct rocks_settings settings = {.urgency = &scene->urgency, .cache_size = 1 << 20};
+    REQUIRE(rocks_open_below_table(path, &settings, &scene->rocks, error, sizeof error) == Q_OK);
     const struct table_options options = {.memory_max = 1 << 22,
                                           .flusher = {scene, start_job, finish_job}};
     scene->table = table_new(scene->rocks, &options);

@@ -29,8 +29,9 @@ static void open_engines(struct bench *bench)
     char error[512];
     const struct table_options options = {.memory_max = (size_t)32 * 1024 * 1024,
                                           .flusher = flush_thread_init(&bench->flusher)};
-    REQUIRE(rocks_open_below_table(bench->directory.path, (size_t)1024 * 1024,
-                                   &bench->flusher.is_urgent, &bench->rocks, error,
+    const struct rocks_settings settings = {.urgency = &bench->flusher.urgency,
+                                            .cache_size = (size_t)1024 * 1024};
+    REQUIRE(rocks_open_below_table(bench->directory.path, &settings, &bench->rocks, error,
                                    sizeof error) == Q_OK);
     bench->table = table_new(bench->rocks, &options);
 }

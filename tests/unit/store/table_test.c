@@ -187,8 +187,9 @@ static void real_open(struct real *real)
     char error[256];
     const struct table_options options = {.memory_max = MEMORY,
                                           .flusher = flush_thread_init(&real->thread)};
-    REQUIRE(rocks_open_below_table(real->directory.path, ROCKS_CACHE_SIZE_DEFAULT,
-                                   &real->thread.is_urgent, &real->rocks, error,
+    const struct rocks_settings settings = {.urgency = &real->thread.urgency,
+                                            .cache_size = ROCKS_CACHE_SIZE_DEFAULT};
+    REQUIRE(rocks_open_below_table(real->directory.path, &settings, &real->rocks, error,
                                    sizeof error) == Q_OK);
     real->table = table_new(real->rocks, &options);
 }

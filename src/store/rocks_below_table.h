@@ -1,0 +1,39 @@
+/* Opens RocksDB as the engine below the table (store/table.h), for few and large batches.
+ *
+ * A batch is not empty. It has disjoint range deletions first and then each key once, both
+ * ascending. It is persistent when its write returns. RocksDB's write buffers are not used, so the
+ * engine's memory is its cache and what one compaction needs.
+ */
+#ifndef Q_STORE_ROCKS_BELOW_TABLE_H
+#define Q_STORE_ROCKS_BELOW_TABLE_H
+
+#include "store/engine.h"
+
+#include <stdatomic.h>
+
+/* How soon the table's thread needs the flush that is under way. */
+struct flush_urgency {
+    atomic_bool is_urgent;  /* The flush is not paced. */
+    atomic_bool is_awaited; /* The table's thread is blocked until it ends. */
+};
+
+struct rocks_settings {
+    const struct flush_urgency *urgency; /* Borrowed. */
+    size_t cache_size;                   /* Bytes of blocks, indexes and filters. */
+    /* A compaction holds the largest row of each file in level 0. While four or more files are
+     * there and those rows add up to so many bytes, a flush waits for up to 10 s, or 1 s if it is
+     * awaited. 0 = no limit. */
+    uint64_t level0_rows_max;
+    /* A compaction that holds at most so many bytes goes on beside a closed gate
+     * (store/compaction_gate.h). */
+    uint64_t small_compaction_max;
+};
+
+/* `directory` is absolute. On failure `error` says what and where. */
+int rocks_open_below_table(const char *directory,
+                           const struct rocks_settings *settings,
+                           struct engine **out_engine,
+                           char *error,
+                           size_t error_size);
+
+#endif
