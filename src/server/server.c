@@ -309,7 +309,7 @@ static int open_engines(struct server *server, uint64_t hash_seed, char *error, 
 }
 
 /* The write-back cache shares the memory for commands. It keeps a quarter of its size, and less
- * only while a command is near the limit. */
+ * only while a command is near the limit: `bytes` includes an eighth of that as room to grow. */
 static void lend_memory(void *context, uint64_t bytes)
 {
     struct server *server = context;

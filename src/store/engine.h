@@ -12,8 +12,6 @@
 
 #include "base/bytes.h"
 
-#include <stdatomic.h>
-
 struct engine;
 struct engine_iterator;
 struct engine_snapshot;

@@ -721,7 +721,8 @@ void rocks_read_ahead(struct engine *engine, struct bytes from, struct bytes to,
 struct rocks_handles rocks_handles_of(struct engine *engine)
 {
     const struct rocks *rocks = rocks_of(engine);
-    return (struct rocks_handles){rocks->db, rocks->options, rocks->reclaimer, rocks->filter};
+    return (struct rocks_handles){rocks->db, rocks->options, rocks->loader, rocks->reclaimer,
+                                  rocks->filter};
 }
 
 int rocks_error_code(char *text)

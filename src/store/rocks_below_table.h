@@ -36,4 +36,8 @@ int rocks_open_below_table(const char *directory,
                            char *error,
                            size_t error_size);
 
+/* Close and open the gate of store/compaction_gate.h. Closing may wait for a compaction. */
+void rocks_pause_compactions(struct engine *engine);
+void rocks_resume_compactions(struct engine *engine);
+
 #endif

@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "store/ingester.h"
+#include "store/rocks_load.h"
 #include "store/rocks_options.h"
 
 #include <errno.h>
@@ -172,6 +173,7 @@ static int ingest(struct ingester *ingester, struct bytes from, struct bytes to,
         const bool is_compacted =
             count >= COMPACTED_PARTS_MIN &&
             reclaimer_purge(self->rocks.reclaimer, from, to, free_space(self->directory));
+        rocks_loader_note_foreign_files(self->rocks.loader);
         err = is_compacted ? ingest_compacted(&self->rocks, paths, count)
                            : ingest_files(self->rocks.db, paths, count, false);
     }

@@ -9,6 +9,7 @@
 struct rocks_handles {
     rocksdb_t *db;
     rocksdb_options_t *options;
+    struct rocks_loader *loader;
     struct reclaimer *reclaimer;
     struct rocks_filter *filter;
 };

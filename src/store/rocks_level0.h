@@ -34,11 +34,10 @@ enum compaction_backlog rocks_level0_backlog(rocksdb_t *db,
 #define LEVEL0_REMEMBERED_FILES 32
 struct level0_memory {
     uint64_t limit;                            /* For these rows, in bytes; 0 = none. */
-    uint64_t largest[LEVEL0_REMEMBERED_FILES]; /* Rows of the last files, newest first. */
+    uint64_t largest[LEVEL0_REMEMBERED_FILES]; /* Rows of the last files, newest first; or 0. */
 };
 void rocks_level0_note_file(struct level0_memory *memory, uint64_t largest_row);
-/* About how many bytes a compaction of the last `files` holds before it has written a row. The rows
- * of files from before the start count as 0. */
+/* About how many bytes a compaction of the last `files` holds before it has written a row. */
 uint64_t rocks_level0_compaction_bytes(const struct level0_memory *memory, uint64_t files);
 /* Whether a compaction of so many files is due, and their rows reach the limit. */
 bool rocks_level0_is_crowded(const struct level0_memory *memory, uint64_t files);

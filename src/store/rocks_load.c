@@ -48,6 +48,8 @@
 #define CROWDED_WAIT_MS 10000
 /* The longest wait of a large command for a compaction, and of a compaction for it. */
 #define GATE_WAIT_MS 10000
+/* The estimate for a compaction of files whose rows are not known. */
+#define UNKNOWN_BYTES (UINT64_MAX / 2)
 
 /* Of one thread. */
 struct pacer {
@@ -66,8 +68,11 @@ struct rocks_loader {
     struct pacer scanning;
     struct pacer compacting; /* One compaction runs at a time. */
     struct compaction_gate gate;
-    struct level0_memory level0;   /* The flusher's. */
-    _Atomic uint64_t level0_bytes; /* What its compaction would hold, with the last file. */
+    struct level0_memory level0; /* The flusher's. */
+    /* Level 0 with the last file, and what its compaction would hold. */
+    _Atomic uint64_t level0_files;
+    _Atomic uint64_t level0_bytes;
+    _Atomic uint64_t own_files; /* Written since the start, or since foreign files came. */
     atomic_bool forbids_batching;
     _Atomic uint64_t reads; /* Of the owner. */
     _Atomic uint64_t written;
@@ -146,7 +151,10 @@ static rocksdb_compactionfilter_t *begin_compaction(void *context,
 {
     (void)about;
     struct rocks_loader *loader = context;
-    compaction_gate_begin(&loader->gate, atomic_load(&loader->level0_bytes));
+    const uint64_t own_files = atomic_load(&loader->own_files);
+    const bool is_known = own_files > 0 && own_files >= atomic_load(&loader->level0_files);
+    compaction_gate_begin(&loader->gate,
+                          is_known ? atomic_load(&loader->level0_bytes) : UNKNOWN_BYTES);
     return rocksdb_compactionfilter_create(loader, end_compaction, pace_compaction, filter_name);
 }
 
@@ -177,6 +185,11 @@ void rocks_loader_throttle(struct rocks_loader *loader, rocksdb_t *db, bool is_b
     while (rocks_loader_check_backlog(loader, db, is_batching) > clock_monotonic_ms() - began_ms) {
         (void)usleep(PAUSE_US);
     }
+}
+
+void rocks_loader_note_foreign_files(struct rocks_loader *loader)
+{
+    atomic_store(&loader->own_files, 0);
 }
 
 bool rocks_loader_may_batch(const struct rocks_loader *loader)
@@ -224,6 +237,8 @@ static void note_file(struct rocks_loader *loader, rocksdb_t *db, uint64_t large
     rocks_level0_note_file(&loader->level0, largest);
     const uint64_t files = rocks_level0_measure(db).files + 1;
     atomic_store(&loader->level0_bytes, rocks_level0_compaction_bytes(&loader->level0, files));
+    atomic_store(&loader->level0_files, files);
+    atomic_fetch_add(&loader->own_files, 1);
     atomic_store(&loader->forbids_batching, !rocks_level0_may_batch(&loader->level0));
 }
 

@@ -5,6 +5,7 @@
 #include "store/rocks_space.h"
 
 #include <rocksdb/c.h>
+#include <stdatomic.h>
 
 struct reclaimer;
 

@@ -44,8 +44,5 @@ void rocks_reclaim(struct engine *engine, struct reclaim_order order);
 /* How many rows the owner has read, and how many bytes it has written, since any start. Flushes and
  * compactions slow down while these rise, as far as they can without falling behind. */
 void rocks_note_work(struct engine *engine, uint64_t reads, uint64_t written);
-/* Close and open the gate of store/compaction_gate.h. Closing may wait for a compaction. */
-void rocks_pause_compactions(struct engine *engine);
-void rocks_resume_compactions(struct engine *engine);
 
 #endif

@@ -45,7 +45,7 @@ TEST(the_backlog_grows_with_the_files_and_later_when_batching)
     temporary_directory_remove(&directory);
 }
 
-TEST(level_0_is_crowded_by_the_largest_values_of_its_own_files_once_a_compaction_is_due)
+TEST(level_0_is_crowded_by_the_largest_rows_of_its_own_files_once_a_compaction_is_due)
 {
     struct temporary_directory directory;
     rocksdb_t *db = open_without_compactions(&directory);
@@ -73,4 +73,4 @@ TEST(level_0_is_crowded_by_the_largest_values_of_its_own_files_once_a_compaction
 }
 
 TEST_MAIN(CASE(the_backlog_grows_with_the_files_and_later_when_batching),
-          CASE(level_0_is_crowded_by_the_largest_values_of_its_own_files_once_a_compaction_is_due))
+          CASE(level_0_is_crowded_by_the_largest_rows_of_its_own_files_once_a_compaction_is_due))

@@ -68,37 +68,89 @@ TEST(a_flush_that_blocks_the_event_loop_waits_only_briefly_for_a_crowded_level_0
     temporary_directory_remove(&directory);
 }
 
-/* The members of a sorted set are keys, and a large command adds files while the gate is closed. */
-TEST(the_estimate_of_a_compaction_counts_the_keys_of_all_files_and_its_output)
-{
-    enum { FILES = LEVEL0_REMEMBERED_FILES * 3 / 2, KEY_SIZE = 256 * 1024, MIB = 1024 * 1024 };
-    struct temporary_directory directory;
-    temporary_directory_make(&directory);
-    const struct flush_urgency urgency = {.is_urgent = true};
-    rocksdb_options_t *options = rocksdb_options_create();
-    rocksdb_options_set_create_if_missing(options, 1);
-    rocksdb_options_set_disable_auto_compactions(options, 1);
-    struct rocks_loader *loader =
-        rocks_loader_new(directory.path, options, &(struct rocks_settings){.urgency = &urgency});
-    char *error = NULL;
-    rocksdb_t *db = rocksdb_open(options, directory.path, &error);
-    REQUIRE(error == NULL);
+#define MIB      ((uint64_t)1024 * 1024)
+#define KEY_SIZE (MIB / 4)
 
+/* A database that compacts only when it is told to. */
+struct scene {
+    struct temporary_directory directory;
+    rocksdb_options_t *options;
+    struct rocks_loader *loader;
+    rocksdb_t *db;
+};
+
+static void scene_open(struct scene *scene)
+{
+    static const struct flush_urgency URGENT = {.is_urgent = true};
+    scene->options = rocksdb_options_create();
+    rocksdb_options_set_create_if_missing(scene->options, 1);
+    rocksdb_options_set_disable_auto_compactions(scene->options, 1);
+    scene->loader = rocks_loader_new(scene->directory.path, scene->options,
+                                     &(struct rocks_settings){.urgency = &URGENT});
+    char *error = NULL;
+    scene->db = rocksdb_open(scene->options, scene->directory.path, &error);
+    REQUIRE(error == NULL);
+}
+
+static void scene_close(struct scene *scene)
+{
+    rocksdb_close(scene->db);
+    rocks_loader_free(scene->loader);
+    rocksdb_options_destroy(scene->options);
+}
+
+static void fill_level_0(struct scene *scene, uint64_t files)
+{
     static const char KEY[KEY_SIZE];
     const struct engine_operation put = {
         .kind = ENGINE_PUT, .key = bytes_of(KEY, KEY_SIZE), .value = bytes_of("v", 1)};
-    while (rocks_level0_measure(db).files < FILES) {
-        REQUIRE(rocks_load(loader, db, &put, 1) == NULL);
+    while (rocks_level0_measure(scene->db).files < files) {
+        REQUIRE(rocks_load(scene->loader, scene->db, &put, 1) == NULL);
     }
-    rocksdb_compact_range(db, NULL, 0, NULL, 0);
-    const uint64_t estimate = rocks_loader_gate(loader)->base_bytes;
-    EXPECT(estimate >= FILES * KEY_SIZE + 2 * MIB && estimate <= FILES * KEY_SIZE + 3 * MIB);
+}
 
-    rocksdb_close(db);
-    rocks_loader_free(loader);
-    rocksdb_options_destroy(options);
-    temporary_directory_remove(&directory);
+/* Compacts level 0, and returns what the gate was told. */
+static uint64_t estimate_of_compaction(struct scene *scene)
+{
+    rocksdb_compact_range(scene->db, NULL, 0, NULL, 0);
+    return rocks_loader_gate(scene->loader)->base_bytes;
+}
+
+/* The members of a sorted set are keys, and a large command adds files while the gate is closed. */
+TEST(the_estimate_of_a_compaction_counts_the_keys_of_all_files_and_its_output)
+{
+    const uint64_t files = LEVEL0_REMEMBERED_FILES * 3 / 2;
+    struct scene scene;
+    temporary_directory_make(&scene.directory);
+    scene_open(&scene);
+    fill_level_0(&scene, files);
+    const uint64_t estimate = estimate_of_compaction(&scene);
+    EXPECT(estimate >= files * KEY_SIZE + 2 * MIB && estimate <= files * KEY_SIZE + 3 * MIB);
+    scene_close(&scene);
+    temporary_directory_remove(&scene.directory);
+}
+
+TEST(a_compaction_is_large_while_level_0_has_files_that_the_loader_has_not_written)
+{
+    struct scene scene;
+    temporary_directory_make(&scene.directory);
+    scene_open(&scene);
+    for (uint64_t new_files = 0; new_files < 2; new_files++) {
+        fill_level_0(&scene, 2);
+        scene_close(&scene);
+        scene_open(&scene);
+        fill_level_0(&scene, 2 + new_files);
+        EXPECT(estimate_of_compaction(&scene) > 1024 * MIB);
+    }
+    fill_level_0(&scene, 2);
+    rocks_loader_note_foreign_files(scene.loader);
+    EXPECT(estimate_of_compaction(&scene) > 1024 * MIB);
+    fill_level_0(&scene, 2);
+    EXPECT(estimate_of_compaction(&scene) < 3 * MIB);
+    scene_close(&scene);
+    temporary_directory_remove(&scene.directory);
 }
 
 TEST_MAIN(CASE(a_flush_that_blocks_the_event_loop_waits_only_briefly_for_a_crowded_level_0),
-          CASE(the_estimate_of_a_compaction_counts_the_keys_of_all_files_and_its_output))
+          CASE(the_estimate_of_a_compaction_counts_the_keys_of_all_files_and_its_output),
+          CASE(a_compaction_is_large_while_level_0_has_files_that_the_loader_has_not_written))
