@@ -84,6 +84,14 @@ void allocator_take_own_arena(void)
     }
 }
 
+void allocator_disable_thread_cache(void)
+{
+    bool is_enabled = false;
+    if (mallctl != NULL) {
+        (void)mallctl("thread.tcache.enabled", NULL, NULL, &is_enabled, sizeof is_enabled);
+    }
+}
+
 void allocator_configure(uint64_t budget)
 {
     if (budget == 0) {

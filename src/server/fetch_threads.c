@@ -5,6 +5,7 @@
 #include "base/os/thread.h"
 #include "node/node.h"
 #include "node/router/fetching.h"
+#include "server/allocator.h"
 #include "store/rocks_fetch.h"
 
 #include <pthread.h>
@@ -48,6 +49,7 @@ static void *run(void *context)
 {
     struct fetch_threads *threads = context;
     (void)pthread_setname_np(pthread_self(), "fetch"); /* For top and perf. */
+    allocator_disable_thread_cache();
     (void)pthread_mutex_lock(&threads->mutex);
     while (!threads->is_closing) {
         if (list_is_empty(&threads->waiting)) {

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-# takes: 5 s
+# takes: 10 s
 """Reads that miss every cache of a node whose disk is slow: other threads wait for it."""
 import pathlib
 import random
@@ -95,6 +95,32 @@ def reads():
             equal(ask(client, [("SELECT", 1), *(("GET", f"key{n}") for n in range(20))])[1:],
                   [LARGE] * 20)
             expect(fetches(nodes) > before, "the keys of a leaderless keyspace are not fetched")
+
+
+def used_memory(client):
+    return int(re.search(rb"used_memory:(\d+)", client.ok("INFO", "memory"))[1])
+
+
+@case("the threads that have read blocks of many sizes keep no memory")
+def memory():
+    sizes = random.Random(1)
+    values = {f"key{n}": b"v" * sizes.randrange(4000, 32000) for n in range(1500)}
+    with Serve(1, ["--shards", 1, "--memory", "80M", "--table-memory", "1M",
+                   "--checksum-every-ms", 0]) as nodes:
+        nodes.start_all()
+        with Resp(nodes.resp(1)) as client:
+            for pair in values.items():
+                client.ok("SET", *pair)
+        restart_with_slow_disk(nodes)
+        with Resp(nodes.resp(1)) as client:
+            before = used_memory(client)
+            keys = list(values)
+            for first in range(0, len(keys), 32):
+                ask(client, [("GET", key) for key in keys[first:first + 32]])
+            expect(fetches(nodes) > len(keys) / 2, "the event loop read the blocks")
+            grown = used_memory(client) - before
+        note(f"{grown >> 10} KiB more are in use")
+        expect(grown < 8 << 20, "that is more than the caches hold")
 
 
 @case("a snapshot is read from the disk in other threads", long_only=True)
