@@ -77,12 +77,11 @@ def prefixes():
 
 @case("every limit of base/limits.h is on the page of limits, and every name there exists")
 def limits():
-    everything = "\n".join(text for _, text in sources())
+    names = {name for _, text in sources() for name in re.findall(r"\w+", text)}
     defined = set(re.findall(r"^#define (\w+) ", (ROOT / "src/base/limits.h").read_text(), re.M))
     shown = set(rows("reference/limits.md", 3))
     expect(not defined - shown, f"not on the page: {sorted(defined - shown)}")
-    for name in shown:
-        expect(re.search(rf"\b{name}\b", everything), f"no such name in the source: {name}")
+    expect(shown <= names, f"no such names in the source: {sorted(shown - names)}")
 
 
 @functools.cache
