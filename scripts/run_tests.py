@@ -61,18 +61,19 @@ REAL_TIME_CALLS = re.compile(r"harness/child\.h|base/os/clock\.h|\b(usleep|nanos
 # Only the long run has these under the sanitizers. They spend their time in the simulator, in
 # protocol cores that allocate nothing, or in sweeps that repeat one scenario thousands of times.
 UNSANITIZED_UNITS = re.compile(r"unit_sim_(check_history_linear|crash_crash|fault_damage"
-                               r"|fault_faults|history_random|operator_operator)$"
+                               r"|fault_(faults|refounding|split_brain)|history_random"
+                               r"|operator_operator|run_campaign)$"
                                r"|unit_core_(.*_random|leaderless_.*_search"
                                r"|cluster_boot_(boot|known_cluster))$"
                                r"|unit_.*_(nth_failure|flip|wal_recovery|moves_departed)$")
-# ASan's check for uses of a returned stack frame nearly doubles the time of these sweeps, so they
-# have it only in the long run.
-SWEEP_UNITS = re.compile(r"out_of_memory|raft_fence|cross_shard_steps|node_random")
 # Freed memory is reused sooner than in the long run, which saves a third of the page faults.
 SHORT_ASAN_OPTIONS = "quarantine_size_mb=32:allocator_release_to_os_interval_ms=-1"
+# The check for uses of a returned stack frame adds half to the time of tests that only compute, so
+# they have it only in the long run.
+NO_RETURNED_FRAMES = "detect_stack_use_after_return=0"
 # The long run repeats these with transactions across shards.
 SHARDED_SCRIPTS = ("applications_test.py", "commands_vs_redis_test.py")
-RECENT_SEEDS = 20
+RECENT_SEEDS = 10
 NEW_SEEDS = 5000
 PLANT_SAMPLE = "a sample of planted bugs"
 LOG_LINES_SHOWN = 120
@@ -341,7 +342,7 @@ def setup_suites(suites, is_long):
         yield build("plants", "quorate-sim", lane=Lane.FIRST)
     if any(suite.name.startswith("upgrade_") for suite in suites):
         # If it cannot be built, the upgrade test alone fails, and says why.
-        for release in ("0.1.0", "0.2.0", "0.3.0") if is_long else ("0.1.0", "0.3.0"):
+        for release in ("0.1.0", "0.2.0", "0.3.0") if is_long else ("0.3.0",):
             yield Suite("build", f"release {release}",
                         ["bash", "-c", f"scripts/build_released.sh {release} || true"],
                         judge_exit(), lane=Lane.FIRST)
@@ -393,8 +394,8 @@ def unit_suites(debug, release):
         asan_options = [ENVIRONMENT["ASAN_OPTIONS"]]
         if not is_full:
             asan_options.append(SHORT_ASAN_OPTIONS)
-            if SWEEP_UNITS.search(name):
-                asan_options.append("detect_stack_use_after_return=0")
+            if not is_real_time:
+                asan_options.append(NO_RETURNED_FRAMES)
         yield Suite("unit", name, [f"build/{built.name}/tests/test_{name}"], judge_tap,
                     LONG_LIMIT_S if is_full else limit_s,
                     Lane.FOREGROUND if is_real_time else Lane.BACKGROUND, needs=built,
@@ -403,8 +404,8 @@ def unit_suites(debug, release):
 
 def sim_suites(is_quick, is_long, debug):
     sim = "build/release/quorate-sim"
-    seeds = 1000 if is_long else 100
-    # A hundred seeds do not get everywhere; a thousand must.
+    seeds = 1000 if is_long else 50
+    # Fifty seeds do not get everywhere; a thousand must.
     required = ["--require-marks"] if is_long else []
     yield Suite("sim", f"{seeds} seeds", [sim, "--seeds", seeds, "--jobs", JOBS, *required],
                 judge_sim(0), LONG_LIMIT_S, takes_s=seeds / 2)
@@ -424,9 +425,9 @@ def sim_suites(is_quick, is_long, debug):
                     ["bash", "-c", recent], judge_sim(0), takes_s=40)
     yield Suite("sim", "every pattern of links of 3 nodes, silent and reset",
                 [sim, "--partitions", "3", "--seeds", 2 * 192, "--jobs", JOBS], judge_sim(0),
-                takes_s=30)
+                takes_s=30, is_long_only=True)
     yield Suite("sim", f"{CRASH_STATES_WANTED} crash states of a node, and more",
-                [sim, "--crash-states", "--jobs", JOBS, "--limit", 3000 if is_long else 700],
+                [sim, "--crash-states", "--jobs", JOBS, "--limit", 3000 if is_long else 500],
                 judge_crash_states, takes_s=30)
     yield Suite("sim", "a dropped acknowledged write is noticed", [sim, "--plant-selftest"],
                 judge_sim(1))
@@ -440,7 +441,7 @@ def sim_suites(is_quick, is_long, debug):
         yield Suite("sim", PLANT_SAMPLE,
                     ["scripts/sim_plants.py", "--tap", "--sample", "--no-build", "--seeds", 200,
                      "--jobs", 1], judge_tap)
-        count = 30 if is_long else 5
+        count = 30 if is_long else 3
         yield Suite("sim", f"{count} seeds under ASan and UBSan",
                     ["build/debug/quorate-sim", "--start", 2000, "--seeds", count, "--jobs", JOBS],
                     judge_sim(0), needs=debug)

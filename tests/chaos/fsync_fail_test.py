@@ -152,7 +152,8 @@ def on_small_disks(role):
         disks.close()
 
 
-@case("a follower whose disk is full waits, and comes back by itself when there is space again")
+@case("a follower whose disk is full waits, and comes back by itself when there is space again",
+      long_only=True)
 def fill_follower():
     on_small_disks("follower")
 

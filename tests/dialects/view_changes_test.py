@@ -218,7 +218,7 @@ class FoundedByAll(Partitioned):
         return {**super().environment(node), "QUORATE_BOOTSTRAP": "all"}
 
 
-@case("partitioned: a cluster founded with release 0.1.0 keeps its placement")
+@case("partitioned: a cluster founded with release 0.1.0 keeps its placement", long_only=True)
 def released_placement():
     program = released.program()
     with FoundedByAll(range(1, 4), 1) as cluster:

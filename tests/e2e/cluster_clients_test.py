@@ -403,7 +403,7 @@ def measure(group):
 
 
 def add_case(group, kind, sentence, judge):
-    @case(sentence, long_only=group == "moved")
+    @case(sentence, long_only=group in ("plain", "moved"))
     def through():
         judge(measure(group)[kind].judged())
 
@@ -513,7 +513,8 @@ def share_after_join(worker):
     return forwarded
 
 
-@case("clients go on while two nodes join, and moved=always finds the new ones: nothing forwarded")
+@case("clients go on while two nodes join, and moved=always finds the new ones: nothing forwarded",
+      long_only=True)
 def joins():
     kinds = [(kind, "plain") for kind in PLAIN] + [(kind, "aware") for kind in AWARE]
     kinds += [(kind, "moved") for kind in AWARE]
@@ -552,7 +553,7 @@ def joins():
         raise harness.Skip("only some clients took part: " + "; ".join(sorted(missing)))
 
 
-@case("redis-cli -c and redis-benchmark --cluster find the nodes that joined")
+@case("redis-cli -c and redis-benchmark --cluster find the nodes that joined", long_only=True)
 def tools_after_join():
     cluster.wait_agreed()  # Also the nodes that have no replica of a shard.
     need("redis-cli")

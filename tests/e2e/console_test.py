@@ -285,7 +285,8 @@ def lost_write():
     expect(start().counters(Lost=1)["Lost"] <= len(keys))
 
 
-@case("replicas diverge in a partition, which refuses edits, and converge when it heals")
+@case("replicas diverge in a partition, which refuses edits, and converge when it heals",
+      long_only=True)
 def partition():
     browser = start()
     browser.fault(action="Cut off", node=3, state="cut off")

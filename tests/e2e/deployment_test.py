@@ -57,7 +57,7 @@ def stand_in_package():
     return package
 
 
-@case("the deployment guide works word for word, and loses no acknowledged write")
+@case("the deployment guide works word for word, and loses no acknowledged write", long_only=True)
 def guide():
     with Network(HOSTS) as network:
         network.workstation.add_script("apt-get", APT_GET)

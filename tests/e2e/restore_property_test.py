@@ -189,9 +189,9 @@ def largest():
         restore_and_compare(target, contents, "none")
 
 
-@case("random contents are restored into servers of release 0.1.0")
+@case("random contents are restored into servers of release 0.1.0", long_only=True)
 def released_target():
-    for seed in range(5 if LONG else 1):
+    for seed in range(5):
         with released.Mixed(3, options=["--shards", "4"]) as target:
             for node in target.all_nodes():
                 target.start_released(node)

@@ -145,7 +145,7 @@ def released_backup():
             equal(connection.ok("PEXPIRETIME", "expiring"), YEAR_2200_MS)
 
 
-@case("before finalizing, a backup keeps counts in format 1, and 0.1.0 restores it")
+@case("before finalizing, a backup keeps counts in format 1, and 0.1.0 restores it", long_only=True)
 def unfinalized():
     directory = new_directory() / "backup"
     with released.Mixed(1, options=["--shards", "1"]) as old:

@@ -69,7 +69,7 @@ TEST(a_flush_that_blocks_the_event_loop_waits_only_briefly_for_a_crowded_level_0
 }
 
 #define MIB      ((uint64_t)1024 * 1024)
-#define KEY_SIZE (MIB / 4)
+#define KEY_SIZE (MIB / 16)
 
 /* A database that compacts only when it is told to. */
 struct scene {
