@@ -18,8 +18,8 @@ struct allocator_trimmer;
 
 /* For the thread of a further event loop, in a process without a budget. */
 void allocator_take_own_arena(void);
-/* For a thread that is often idle. jemalloc keeps a few MiB of freed objects for each thread, and
- * only that thread's further allocations release them. */
+/* For a thread that is often idle. jemalloc keeps freed objects of up to 32 KiB for each thread,
+ * and only that thread's further allocations release them. */
 void allocator_disable_thread_cache(void);
 /* In the thread of the first event loop, before any other starts. */
 void allocator_configure(uint64_t budget);

@@ -173,9 +173,10 @@ static int ingest(struct ingester *ingester, struct bytes from, struct bytes to,
         const bool is_compacted =
             count >= COMPACTED_PARTS_MIN &&
             reclaimer_purge(self->rocks.reclaimer, from, to, free_space(self->directory));
-        rocks_loader_note_foreign_files(self->rocks.loader);
+        rocks_loader_set_ingesting(self->rocks.loader, true);
         err = is_compacted ? ingest_compacted(&self->rocks, paths, count)
                            : ingest_files(self->rocks.db, paths, count, false);
+        rocks_loader_set_ingesting(self->rocks.loader, false);
     }
     for (uint32_t i = 0; i < count; i++) {
         heap_free(paths[i]);

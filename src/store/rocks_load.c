@@ -72,7 +72,8 @@ struct rocks_loader {
     /* Level 0 with the last file, and what its compaction would hold. */
     _Atomic uint64_t level0_files;
     _Atomic uint64_t level0_bytes;
-    _Atomic uint64_t own_files; /* Written since the start, or since foreign files came. */
+    _Atomic uint64_t own_files; /* Written since the start, or since the last ingestion. */
+    atomic_bool is_ingesting;
     atomic_bool forbids_batching;
     _Atomic uint64_t reads; /* Of the owner. */
     _Atomic uint64_t written;
@@ -145,16 +146,21 @@ static void end_compaction(void *context)
     compaction_gate_end(&loader->gate);
 }
 
+static uint64_t estimate_compaction(const struct rocks_loader *loader)
+{
+    const uint64_t own_files =
+        atomic_load(&loader->is_ingesting) ? 0 : atomic_load(&loader->own_files);
+    const bool is_known = own_files > 0 && own_files >= atomic_load(&loader->level0_files);
+    return is_known ? atomic_load(&loader->level0_bytes) : UNKNOWN_BYTES;
+}
+
 /* RocksDB makes a filter before a compaction opens its inputs, and destroys it at the end. */
 static rocksdb_compactionfilter_t *begin_compaction(void *context,
                                                     rocksdb_compactionfiltercontext_t *about)
 {
     (void)about;
     struct rocks_loader *loader = context;
-    const uint64_t own_files = atomic_load(&loader->own_files);
-    const bool is_known = own_files > 0 && own_files >= atomic_load(&loader->level0_files);
-    compaction_gate_begin(&loader->gate,
-                          is_known ? atomic_load(&loader->level0_bytes) : UNKNOWN_BYTES);
+    compaction_gate_begin(&loader->gate, estimate_compaction(loader));
     return rocksdb_compactionfilter_create(loader, end_compaction, pace_compaction, filter_name);
 }
 
@@ -187,9 +193,10 @@ void rocks_loader_throttle(struct rocks_loader *loader, rocksdb_t *db, bool is_b
     }
 }
 
-void rocks_loader_note_foreign_files(struct rocks_loader *loader)
+void rocks_loader_set_ingesting(struct rocks_loader *loader, bool is_ingesting)
 {
     atomic_store(&loader->own_files, 0);
+    atomic_store(&loader->is_ingesting, is_ingesting);
 }
 
 bool rocks_loader_may_batch(const struct rocks_loader *loader)

@@ -31,9 +31,9 @@ void rocks_loader_pace_scan(struct rocks_loader *loader, size_t size);
 /* See rocks_note_work. */
 void rocks_loader_note_work(struct rocks_loader *loader, uint64_t reads, uint64_t written);
 
-/* In any thread, before files that the loader has not written are ingested. As after a start,
- * compactions count as large until a flush finds none of them in level 0. */
-void rocks_loader_note_foreign_files(struct rocks_loader *loader);
+/* In any thread, before and after an ingestion of files that the loader has not written. As after a
+ * start, compactions count as large until a later flush finds none of those in level 0. */
+void rocks_loader_set_ingesting(struct rocks_loader *loader, bool is_ingesting);
 /* In any thread: see rocks_level0_may_batch. */
 bool rocks_loader_may_batch(const struct rocks_loader *loader);
 

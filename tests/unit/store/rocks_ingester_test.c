@@ -2,9 +2,11 @@
 #include "base/err.h"
 #include "harness/temporary_directory.h"
 #include "harness/test.h"
+#include "store/compaction_gate.h"
 #include "store/ingester.h"
 #include "store/rocks_below_table.h"
 #include "store/rocks_ingester.h"
+#include "store/rocks_load.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -157,6 +159,17 @@ TEST(no_cache_hides_ingested_rows_and_an_older_snapshot_does_not_see_them)
     }
 }
 
+TEST(the_compaction_of_ingested_parts_counts_as_large)
+{
+    struct scene scene;
+    scene_open(&scene, 1);
+    install(&scene, 1);
+    const struct rocks_handles rocks = rocks_handles_of(scene.rocks);
+    rocksdb_compact_range(rocks.db, NULL, 0, NULL, 0);
+    EXPECT(rocks_loader_gate(rocks.loader)->base_bytes > UINT32_MAX);
+    expect_installed_and_close(&scene, 1);
+}
+
 TEST(many_parts_become_files_below_level_0_and_leave_no_garbage)
 {
     struct scene scene;
@@ -204,6 +217,7 @@ TEST(parts_that_the_manifest_names_are_put_back_after_a_failed_ingestion)
 }
 
 TEST_MAIN(CASE(no_cache_hides_ingested_rows_and_an_older_snapshot_does_not_see_them),
+          CASE(the_compaction_of_ingested_parts_counts_as_large),
           CASE(many_parts_become_files_below_level_0_and_leave_no_garbage),
           CASE(parts_can_be_ingested_again_after_a_crash_before_the_manifest_named_them),
           CASE(parts_that_the_manifest_names_are_put_back_after_a_failed_ingestion))

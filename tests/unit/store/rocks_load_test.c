@@ -142,8 +142,11 @@ TEST(a_compaction_is_large_while_level_0_has_files_that_the_loader_has_not_writt
         fill_level_0(&scene, 2 + new_files);
         EXPECT(estimate_of_compaction(&scene) > 1024 * MIB);
     }
+    rocks_loader_set_ingesting(scene.loader, true);
     fill_level_0(&scene, 2);
-    rocks_loader_note_foreign_files(scene.loader);
+    EXPECT(estimate_of_compaction(&scene) > 1024 * MIB);
+    fill_level_0(&scene, 2);
+    rocks_loader_set_ingesting(scene.loader, false);
     EXPECT(estimate_of_compaction(&scene) > 1024 * MIB);
     fill_level_0(&scene, 2);
     EXPECT(estimate_of_compaction(&scene) < 3 * MIB);
