@@ -85,6 +85,11 @@ elseif("$ENV{QUORATE_LINE_TABLES_ONLY}")
   # The code is the same, and compiles a fifth faster.
   target_compile_options(q_flags INTERFACE -g1)
 endif()
+if(QUORATE_SANITIZE MATCHES "undefined" AND "$ENV{QUORATE_UBSAN_TRAPS}")
+  # The same checks without their messages, which are nearly half of each test program. ASan
+  # reports the line of the trap.
+  target_compile_options(q_flags INTERFACE -fsanitize-undefined-trap-on-error)
+endif()
 if(QUORATE_COVERAGE)
   target_compile_options(q_flags INTERFACE --coverage)
   target_link_options(q_flags INTERFACE --coverage)

@@ -65,7 +65,8 @@ UNSANITIZED_UNITS = re.compile(r"unit_sim_(check_history_linear|crash_crash|faul
                                r"|operator_operator|run_campaign)$"
                                r"|unit_core_(.*_random|leaderless_.*_search"
                                r"|cluster_boot_(boot|known_cluster))$"
-                               r"|unit_.*_(nth_failure|flip|wal_recovery|moves_departed)$")
+                               r"|unit_.*_(nth_failure|flip|wal_recovery|moves_departed|time_lead"
+                               r"|repair_transfer|rebalance_resharding|rebalance_slow_disk)$")
 # Freed memory is reused sooner than in the long run, which saves a third of the page faults.
 SHORT_ASAN_OPTIONS = "quarantine_size_mb=32:allocator_release_to_os_interval_ms=-1"
 # The check for uses of a returned stack frame adds half to the time of tests that only compute, so
@@ -82,8 +83,8 @@ TERM_GRACE_S = 5
 
 ENVIRONMENT = {
     # ASan reports a crash itself instead of letting cmocka turn it into a failed case.
-    "ASAN_OPTIONS": "handle_segv=2:handle_sigbus=2:handle_sigfpe=2:detect_stack_use_after_return=1"
-                    ":strict_string_checks=1",
+    "ASAN_OPTIONS": "handle_segv=2:handle_sigbus=2:handle_sigfpe=2:handle_sigill=2"
+                    ":handle_sigtrap=2:detect_stack_use_after_return=1:strict_string_checks=1",
     "UBSAN_OPTIONS": "print_stacktrace=1",
     "CCACHE_DEPEND": "1",  # A cache miss then costs no extra run of the preprocessor.
     "PYTHONUNBUFFERED": "1",
@@ -422,7 +423,7 @@ def sim_suites(is_quick, is_long, debug):
         recent = (f"grep '^[0-9]' tests/seeds.txt | tail -n {RECENT_SEEDS} >build/recent-seeds.txt"
                   f" && {sim} --seeds-file build/recent-seeds.txt")
         yield Suite("sim", f"the last {RECENT_SEEDS} seeds that failed",
-                    ["bash", "-c", recent], judge_sim(0), takes_s=40)
+                    ["bash", "-c", recent], judge_sim(0), takes_s=20)
     yield Suite("sim", "every pattern of links of 3 nodes, silent and reset",
                 [sim, "--partitions", "3", "--seeds", 2 * 192, "--jobs", JOBS], judge_sim(0),
                 takes_s=30, is_long_only=True)

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-# takes: 90 s
+# takes: 35 s
 """Cluster-aware and plain clients against any node, through a change of leaders.
 
 Every node has three listeners: the default one, "public" (node 3 lacks it), and "moved", which

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-# takes: 60 s
+# takes: 10 s
 """The documented deployments, on hosts that are namespaces: the deployment guide, and the settings
 of the compose file and of the Kubernetes manifest. No systemd, container engine or kubelet runs
 here; package_test.py and tests/dialects/image_test.py have the first two.
