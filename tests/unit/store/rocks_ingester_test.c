@@ -166,7 +166,8 @@ TEST(the_compaction_of_ingested_parts_counts_as_large)
     install(&scene, 1);
     const struct rocks_handles rocks = rocks_handles_of(scene.rocks);
     rocksdb_compact_range(rocks.db, NULL, 0, NULL, 0);
-    EXPECT(rocks_loader_gate(rocks.loader)->base_bytes > UINT32_MAX);
+    const struct compaction_gate *gate = rocks_loader_gate(rocks.loader);
+    EXPECT(!atomic_load(&gate->is_blocking) && gate->base_bytes > UINT32_MAX);
     expect_installed_and_close(&scene, 1);
 }
 

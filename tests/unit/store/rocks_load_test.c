@@ -113,7 +113,9 @@ static void fill_level_0(struct scene *scene, uint64_t files)
 static uint64_t estimate_of_compaction(struct scene *scene)
 {
     rocksdb_compact_range(scene->db, NULL, 0, NULL, 0);
-    return rocks_loader_gate(scene->loader)->base_bytes;
+    const struct compaction_gate *gate = rocks_loader_gate(scene->loader);
+    REQUIRE(!atomic_load(&gate->is_blocking)); /* Shows TSan that the compaction has ended. */
+    return gate->base_bytes;
 }
 
 /* The members of a sorted set are keys, and a large command adds files while the gate is closed. */
