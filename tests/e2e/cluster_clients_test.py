@@ -376,9 +376,12 @@ class Measure:
                 share(self.client, self.listener, f"{self.name}-{name}-", self.warm_up))
         self.attempt(work)
 
-    def judged(self):
+    def close(self):
         if self.client is not None:
             self.client.close()
+
+    def judged(self):
+        self.close()
         if self.problem is not None:
             raise self.problem
         for when, (requests, forwarded, answers) in zip(("before", "after"), self.shares):
@@ -387,14 +390,28 @@ class Measure:
         return self.shares
 
 
-def measure(group):
-    if group not in measured:
-        listener, kinds = GROUPS[group]
+def measure_before(group):
+    """Connects the group's clients and measures them. A client keeps the leaders that it found when
+    it connected, so all start again if one changes meanwhile: a handover can come at any time."""
+    listener, kinds = GROUPS[group]
+    for _ in range(ROUNDS):
         leader = cluster.wait_settled()[0][2]
+        changes = cluster.role_changes()
         follower = next(node for node in cluster.all_nodes() if cluster.resp(node) != leader)
         clients = [Measure(kind, group, cluster.port(follower, listener)) for kind in kinds]
         for client in clients:
             client.phase("before")
+        if cluster.role_changes() == changes or any(client.problem for client in clients):
+            return clients
+        note(f"{group}: leaders changed after the clients had connected")
+        for client in clients:
+            client.close()
+    raise AssertionError("leaders keep changing")
+
+
+def measure(group):
+    if group not in measured:
+        clients = measure_before(group)
         cluster.change_leaders()
         for client in clients:
             client.phase("after")
