@@ -62,6 +62,8 @@ TEST(level_0_is_crowded_by_the_largest_rows_of_its_own_files_once_a_compaction_i
             EXPECT(rocks_level0_is_crowded(&memories[m], files) == (WANTED[m][i] == 'C'));
         }
     }
+    EXPECT(rocks_level0_compaction_bytes(&memories[0], rocks_level0_measure(db).files) ==
+           80 + 8 * 16 * 1024 + 2 * 1024 * 1024);
     EXPECT(rocks_level0_may_batch(&memories[0]));
     for (size_t i = 8; i < 12; i++) {
         EXPECT(!rocks_level0_may_batch(&memories[3]));
