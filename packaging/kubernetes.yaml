@@ -90,7 +90,7 @@ spec:
         - name: quorate
           args:
             - serve
-          image: "quorate:0.4.0"
+          image: "quorate:0.5.0"
           resources:
             limits:
               memory: 1Gi
@@ -200,7 +200,7 @@ spec:
           containers:
             - name: backup
               args: [backup, "/var/lib/quorate/backups", --keep, "7"]
-              image: "quorate:0.4.0"
+              image: "quorate:0.5.0"
               resources:
                 limits:
                   memory: 256Mi

@@ -1,6 +1,6 @@
 # See docs/guide/kubernetes.md. NAME is the release's name, plus "-quorate" unless it has that word.
 
-image: quorate:0.4.0
+image: quorate:0.5.0
 imagePullSecrets: []
 
 # The number of nodes, at least 3. Change it with `helm upgrade`, which drains the nodes that leave.
