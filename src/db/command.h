@@ -26,7 +26,7 @@ struct command {
     enum command_id id;
     const char *name; /* Lower case. */
     int arity;        /* As Redis: with the name; negative = at least. Without trailing options. */
-    unsigned flags;
+    uint64_t flags;
     struct key_spec keys;
     enum op op;          /* OP_NOTHING: it is served by the front. */
     const char *group;   /* As Redis' groups: connection, server, generic, string, list ... */

@@ -24,17 +24,17 @@ enum command_flag {
     /* Accepts trailing options although its arity is variable. Only for commands of 0.1.0: newer
      * ones take options through Q.WITH. */
     COMMAND_TRAILING = 1 << 9,
-    COMMAND_SINCE_0_2 = 1 << 10, /* Not in 0.1.0. Such an operation needs cluster version 2. */
-    COMMAND_SESSION = 1 << 11,   /* Changes or depends on the state of its connection. */
-    COMMAND_RANDOM = 1 << 12,    /* Its request carries a random seed in `b`. */
-    COMMAND_SPLITS = 1 << 13,    /* Operations only: each shard serves its own keys of it. */
-    COMMAND_NO_MULTI = 1 << 14,  /* Names keys, but cannot be part of a transaction. */
-    COMMAND_BLOCKING = 1 << 15,  /* May wait for another client's write. */
-    COMMAND_NO_SCRIPT = 1 << 16, /* Scripts cannot call it. */
-    COMMAND_DANGEROUS = 1 << 17, /* In the ACL category of that name, like all of COMMAND_ADMIN. */
-    COMMAND_FREES = 1 << 18,     /* A write that adds no data: accepted on a full disk. */
-    COMMAND_SINCE_0_3 = 1 << 19, /* With COMMAND_SINCE_0_2: not in 0.2.0 either; needs version 3. */
-    COMMAND_IN_MULTI = 1 << 20,  /* Names no keys, but can be part of a transaction or script. */
+    COMMAND_UNLOCKS = 1 << 10,    /* Operations only: it releases the locks of a transaction. */
+    COMMAND_SESSION = 1 << 11,    /* Changes or depends on the state of its connection. */
+    COMMAND_RANDOM = 1 << 12,     /* Its request carries a random seed in `b`. */
+    COMMAND_SPLITS = 1 << 13,     /* Operations only: each shard serves its own keys of it. */
+    COMMAND_NO_MULTI = 1 << 14,   /* Names keys, but cannot be part of a transaction. */
+    COMMAND_BLOCKING = 1 << 15,   /* May wait for another client's write. */
+    COMMAND_NO_SCRIPT = 1 << 16,  /* Scripts cannot call it. */
+    COMMAND_DANGEROUS = 1 << 17,  /* In the ACL category of that name, like all of COMMAND_ADMIN. */
+    COMMAND_FREES = 1 << 18,      /* A write that adds no data: accepted on a full disk. */
+    COMMAND_REPEATABLE = 1 << 19, /* Operations only: a write without effect, safe to resend. */
+    COMMAND_IN_MULTI = 1 << 20,   /* Names no keys, but can be part of a transaction or script. */
     /* How the node routes an operation. */
     COMMAND_OF_SHARD = 1 << 21,   /* Reads a shard as a whole, and no named key. */
     COMMAND_OF_SLOT = 1 << 22,    /* Goes to the shard of the hash slot `a`. */
@@ -48,14 +48,19 @@ enum command_flag {
     COMMAND_MAY_HAVE_SCRIPT = 1 << 30 /* Operations only. */
 };
 
-/* With COMMAND_SINCE_0_3: not in 0.3.0 either; needs version 4. Too large for the enum. */
-#define COMMAND_SINCE_0_4 (1U << 31)
-
 /* More flags of operations. An enum has no room for them. */
-#define COMMAND_UNLOCKS     (UINT64_C(1) << 32) /* It releases the locks of a transaction. */
-#define COMMAND_REPEATABLE  (UINT64_C(1) << 33) /* A write without effect: safe to resend. */
-#define COMMAND_RUNS_NO_LUA (UINT64_C(1) << 34) /* Allowed while scripts are off. */
-#define COMMAND_OF_REPLICA  (UINT64_C(1) << 35) /* Each replica answers for itself alone. */
+#define COMMAND_RUNS_NO_LUA (UINT64_C(1) << 31) /* Allowed while scripts are off. */
+#define COMMAND_OF_REPLICA  (UINT64_C(1) << 32) /* Each replica answers for itself alone. */
+
+/* The top byte of the flags is the version gate: the cluster version of the release that added the
+ * command or operation, minus 1. A row has at most one gate. */
+#define COMMAND_SINCE_SHIFT    56
+#define COMMAND_SINCE(version) ((uint64_t)((version)-CLUSTER_VERSION_1) << COMMAND_SINCE_SHIFT)
+
+static inline uint16_t command_flags_version(uint64_t flags)
+{
+    return (uint16_t)(CLUSTER_VERSION_1 + (flags >> COMMAND_SINCE_SHIFT));
+}
 
 /* The operation of a COMMAND row has no name here, so that a new row rebuilds few files. It is
  * command_rows[CMD_<id>].op. */
@@ -103,14 +108,7 @@ static inline bool op_adds_data(enum op op)
 /* The cluster version that the operation needs. */
 static inline uint16_t op_cluster_version(enum op op)
 {
-    const uint64_t flags = op_infos[op].flags;
-    if ((flags & COMMAND_SINCE_0_4) != 0) {
-        return CLUSTER_VERSION_4;
-    }
-    if ((flags & COMMAND_SINCE_0_3) != 0) {
-        return CLUSTER_VERSION_3;
-    }
-    return (flags & COMMAND_SINCE_0_2) != 0 ? CLUSTER_VERSION_2 : CLUSTER_VERSION_1;
+    return command_flags_version(op_infos[op].flags);
 }
 
 #endif

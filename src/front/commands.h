@@ -34,9 +34,6 @@ struct call {
     reply_adapter_fn adapt;
 };
 
-/* The version of Quorate that a command came with, unless a flag names a later one. */
-#define COMMANDS_SINCE "0.1.0"
-
 /* NULL after printing an error to call->out. Its keyspace is there, if it has to do with one. */
 typedef struct resp_task *(*start_fn)(struct call *call);
 

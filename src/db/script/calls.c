@@ -57,7 +57,7 @@ static bool is_served_here(const struct command *command)
 
 static bool is_callable(struct calls *calls, const struct command *command, size_t arg_count)
 {
-    const unsigned flags = command != NULL ? command->flags : 0;
+    const uint64_t flags = command != NULL ? command->flags : 0;
     if (command == NULL) {
         return refuse(calls, "Unknown Redis command called from script");
     }

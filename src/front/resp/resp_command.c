@@ -30,7 +30,7 @@ static bool has_movable_keys(const struct command *command)
 
 static void print_flags(struct buf *out, int protocol, const struct command *command)
 {
-    const unsigned flags = command->flags;
+    const uint64_t flags = command->flags;
     static const struct {
         unsigned flag;
         const char *name;
@@ -258,6 +258,13 @@ static void print_arguments(struct call *call, const struct buf *syntax)
     resp_print_bulk(out, buf_bytes(syntax));
 }
 
+static const char *release_of(const struct command *command)
+{
+    static const char *const RELEASES[] = {"0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0"};
+    _Static_assert(sizeof RELEASES / sizeof *RELEASES == CLUSTER_VERSION_MAX, "one per version");
+    return RELEASES[command_flags_version(command->flags) - CLUSTER_VERSION_1];
+}
+
 static void print_docs(struct call *call, const struct command *parent, const struct command *c)
 {
     struct buf *out = call->out;
@@ -270,9 +277,7 @@ static void print_docs(struct call *call, const struct command *parent, const st
     resp_print_text(out, "summary");
     resp_print_text(out, c->summary);
     resp_print_text(out, "since");
-    const char *since = (c->flags & COMMAND_SINCE_0_2) != 0 ? "0.2.0" : COMMANDS_SINCE;
-    since = (c->flags & COMMAND_SINCE_0_3) != 0 ? "0.3.0" : since;
-    resp_print_text(out, (c->flags & COMMAND_SINCE_0_4) != 0 ? "0.4.0" : since);
+    resp_print_text(out, release_of(c));
     resp_print_text(out, "group");
     resp_print_text(out, c->group);
     if (has_arguments) {

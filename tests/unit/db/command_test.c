@@ -31,7 +31,8 @@ TEST(commands_that_travel_as_arguments_are_gated_and_take_no_trailing_options)
     for (size_t op = 0; op < OP_LIMIT; op++) {
         const uint64_t flags = op_infos[op].flags;
         if (op_infos[op].name != NULL) {
-            EXPECT((flags & COMMAND_SINCE_0_2) != 0 || op < OP_FIRST_COMMAND);
+            EXPECT(op_cluster_version((enum op)op) > CLUSTER_VERSION_1 || op < OP_FIRST_COMMAND);
+            EXPECT(op_cluster_version((enum op)op) <= CLUSTER_VERSION_MAX);
             EXPECT(((flags & COMMAND_WRITE) != 0) != ((flags & COMMAND_READONLY) != 0));
             EXPECT(op < OP_FIRST_COMMAND || (flags & (COMMAND_TRAILING | COMMAND_SPLITS)) == 0);
         }
@@ -54,7 +55,7 @@ TEST(released_operations_keep_their_numbers)
         "LSET=119w LTRIM=120w MEMORY=121r CHANGES=122r ACKNOWLEDGED=123r ";
     struct buf now = {0};
     for (size_t op = 0; op < OP_FIRST_COMMAND; op++) {
-        const bool is_new = (op_infos[op].flags & COMMAND_SINCE_0_2) != 0;
+        const bool is_new = op_cluster_version((enum op)op) > CLUSTER_VERSION_1;
         if (op_infos[op].name != NULL && !is_new && op != OP_CLOCK && op != OP_RESTORE) {
             buf_append_format(&now, "%s=%zu%c ", op_infos[op].name, op,
                               op_writes((enum op)op) ? 'w' : 'r');
