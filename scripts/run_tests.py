@@ -343,7 +343,7 @@ def setup_suites(suites, is_long):
         yield build("plants", "quorate-sim", lane=Lane.FIRST)
     if any(suite.name.startswith("upgrade_") for suite in suites):
         # If it cannot be built, the upgrade test alone fails, and says why.
-        for release in ("0.1.0", "0.2.0", "0.3.0") if is_long else ("0.3.0",):
+        for release in ("0.1.0", "0.2.0", "0.3.0", "0.4.0") if is_long else ("0.3.0", "0.4.0"):
             yield Suite("build", f"release {release}",
                         ["bash", "-c", f"scripts/build_released.sh {release} || true"],
                         judge_exit(), lane=Lane.FIRST)

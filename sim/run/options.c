@@ -452,7 +452,7 @@ static void draw_steward(struct sim_options *out, uint64_t seed)
     }
     out->user_percent = prng_chance(&prng, 1, 5) ? 30 : 0;
     out->upgrades = prng_chance(&prng, 1, 3);
-    out->upgrades_from = (uint32_t)prng_between(&prng, 1, 3);
+    out->upgrades_from = (uint32_t)prng_between(&prng, 1, 4);
     if (out->upgrades && out->steward_every_us > out->duration_us / 50) {
         out->steward_every_us = out->duration_us / 50; /* Enough steps to finalize in most runs. */
     }

@@ -27,8 +27,10 @@ def url_of(cluster, node=1, scheme="http"):
 class Archiver:
     """`env` names the cluster, the login and the storage. Within `with`, it has a base."""
 
-    def __init__(self, env, *flags, destination=None):
-        self.env, self.flags = env, flags
+    program = QUORATE
+
+    def __init__(self, env, *flags, destination=None, key_flags=()):
+        self.env, self.flags, self.key_flags = env, flags, key_flags
         self.destination = destination or new_directory() / "archive"
         self.process = None
 
@@ -41,24 +43,25 @@ class Archiver:
         self.process.kill()
 
     def start(self):
-        self.process = Process([QUORATE, "backup", self.destination, "--follow", *self.flags],
-                               new_directory(), "archiver", env=self.env)
+        self.process = Process([self.program, "backup", self.destination, "--follow", *self.flags,
+                                *self.key_flags], new_directory(), "archiver", env=self.env)
 
     def stop(self):
         equal(self.process.stop(limit_s=LIMIT_S), 0, self.process.stderr())
 
     def quorate(self, *words, code=0, env=None):
         """The output of a command, or its errors if it is meant to fail."""
-        got, out, err = run([QUORATE, *words], LIMIT_S, env={**self.env, **(env or {})})
+        got, out, err = run([self.program, *words], LIMIT_S, env={**self.env, **(env or {})})
         equal(got, code, out + err)
         return err if code else out
 
     def backup(self, *flags, **options):
-        return self.quorate("backup", self.destination, *flags, **options)
+        return self.quorate("backup", self.destination, *flags, *self.key_flags, **options)
 
     def restore(self, at, *flags, **options):
         at = at if isinstance(at, str) else time_text(at)
-        return self.quorate("restore", self.destination, "--at", at, *flags, **options)
+        return self.quorate("restore", self.destination, "--at", at, *flags, *self.key_flags,
+                            **options)
 
     def listing(self):
         return json.loads(self.backup("--list", "-o", "json"))

@@ -215,7 +215,8 @@ def from_0_3():
         cluster.shell(GUIDE["Install"][0],
                       f"kubectl apply -f {ROOT}/tests/fixtures/kubernetes-0.3.0.yaml", ROLLOUT)
         with cluster.writing("upgrade"):
-            contains(cluster.shell(GUIDE["Without Helm"][0]), "finalized at version 4")
+            contains(cluster.shell(GUIDE["Without Helm"][0]),
+                     f"finalized at version {released.NEWEST}")
         with cluster.writing("adoption"):
             cluster.shell(GUIDE["Without Helm"][1], BACK_UP)
             equal(len(cluster.kubelet.disks), 4, "volumes")

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Each earlier release's data directory and backup open and restore with all their data."""
+"""Each earlier release's data directory, backups and archives open with all their data."""
 import json
 import signal
 import tarfile
@@ -7,8 +7,11 @@ import tarfile
 import released
 import released_0_2
 import released_0_3
+import released_0_4
+from archiver import Archiver, url_of
 from harness import (QUORATE, Serve, case, contains, equal, expect, http_get, main, run,
                      settled, wait_until)
+from released import NEWEST
 
 
 def unpack(release, name, directory):
@@ -52,7 +55,7 @@ def data_directory():
                    "the conversion is done")
         expect(all(new < old for new, old in zip(collection_sizes(server), before)))
         contains(http_get(server.http(1), "/metrics")[2], "\nquorate_converting_shards 0\n")
-        equal(server.data_version(1), "quorate-data 4")
+        equal(server.data_version(1), f"quorate-data {NEWEST}")
         released.check(server.resp(1))
         for how in (signal.SIGKILL, signal.SIGTERM):
             server.processes[1].stop(how)
@@ -77,6 +80,8 @@ def check(server, release):
     released_0_2.check(server.resp(1))
     if release >= "0.3.0":
         released_0_3.check(server.resp(1))
+    if release >= "0.4.0":
+        released_0_4.check(server.resp(1))
 
 
 def add_cases(release, version):
@@ -88,7 +93,7 @@ def add_cases(release, version):
             check(server, release)
             equal(server.data_version(1), f"quorate-data {version}")
             quorate(server, "upgrade", "finalize")
-            wait_until(lambda: server.data_version(1) == "quorate-data 4", 30, "it is finalized")
+            wait_until(lambda: server.data_version(1) == f"quorate-data {NEWEST}", 30, "finalized")
             check(server, release)
             for how in (signal.SIGKILL, signal.SIGTERM):
                 server.processes[1].stop(how)
@@ -110,6 +115,38 @@ def add_cases(release, version):
 
 add_cases("0.2.0", 2)
 add_cases("0.3.0", 3)
+add_cases("0.4.0", 4)
+
+
+@case("an encrypted, incremental backup of 0.4.0 restores with all its data")
+def encrypted_backup():
+    with Serve(1, ["--shards", "2"]) as server:
+        server.start_all()
+        directory = unpack("0.4.0", "encrypted-backup", server.directory)
+        quorate(server, "restore", directory, "--port", server.resp(1), *released_0_4.key_flags())
+        released_0_4.check(server.resp(1))
+
+
+def check_archive(release, name, key_flags):
+    with Serve(1, ["--shards", "2"]) as server:
+        server.start_all()
+        archiver = Archiver(url_of(server), destination=unpack(release, name, server.directory),
+                            key_flags=key_flags)
+        archiver.backup("--verify")
+        archiver.restore(archiver.listing()["events"][0]["before"])
+        check(server, release)
+        released.check_user(server.resp(1))
+
+
+@case("an archive of 0.4.0 verifies, and restores the time before its FLUSHDB")
+def plain_archive():
+    check_archive("0.4.0", "archive", [])
+
+
+@case("an encrypted archive of 0.4.0 verifies, and restores the time before its FLUSHDB")
+def encrypted_archive():
+    check_archive("0.4.0", "encrypted-archive", released_0_4.key_flags())
+
 
 if __name__ == "__main__":
     main()

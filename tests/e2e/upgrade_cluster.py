@@ -4,6 +4,7 @@ import signal
 
 import released
 from harness import QUORATE, equal, free_base_port, http_get, resp, run, wait_until
+from released import NEWEST
 from upgrade_load import LEADERLESS
 
 NODES = (1, 2, 3, 4)
@@ -37,7 +38,7 @@ def wait_announced(server, node, wanted):
 def wait_finalized(server, nodes):
     for node in nodes:
         wait_until(lambda: versions(server, node).get("finalized"), 30, f"node {node} finalized")
-        equal(server.data_version(node), "quorate-data 4")
+        equal(server.data_version(node), f"quorate-data {NEWEST}")
 
 
 def metric(node, name):

@@ -11,6 +11,7 @@ import signal
 import released
 import released_0_2
 from harness import case, contains, equal, expect, main, resp, settled
+from released import NEWEST
 from upgrade_cluster import (NODES, cluster, expect_refusal, expect_same_replicas, metric, quorate,
                              replace, start_released_cluster, versions, wait_announced,
                              wait_finalized)
@@ -30,7 +31,7 @@ def rolling_upgrade():
         load.wait_served()
         for node in (1, 2):
             replace(load, node, cluster.start)
-        wait_announced(cluster, 1, [4, 4, 2, 2])
+        wait_announced(cluster, 1, [NEWEST, NEWEST, 2, 2])
         expect_refusal(1, [3, 4])
         settled(cluster.resp(1), "HSET", "expiring", "a", "1", "b", "2")
         contains(str(resp(cluster.resp(1), *EXPIRE_FIELD)), "needs cluster version 3")
@@ -45,10 +46,10 @@ def rolling_upgrade():
         released_0_2.check(cluster.resp(1))
         for node in (1, 3, 4):
             replace(load, node, cluster.start)
-        wait_announced(cluster, 2, [4, 4, 4, 4])
+        wait_announced(cluster, 2, [NEWEST] * 4)
         code, output, errors = quorate(cluster, 2, "upgrade", "finalize")
         equal(code, 0, errors)
-        contains(output, "finalized at version 4")
+        contains(output, f"finalized at version {NEWEST}")
         wait_finalized(cluster, NODES)
         equal(settled(cluster.resp(3), *EXPIRE_FIELD), [1])
         equal(settled(cluster.resp(3), *LOAD), b"a")
@@ -58,16 +59,16 @@ def rolling_upgrade():
     for node in NODES:
         load.check(node)
         expect_same_replicas(node)
-        equal(metric(node, "quorate_cluster_version"), 4)
+        equal(metric(node, "quorate_cluster_version"), NEWEST)
     released_0_2.check(cluster.resp(3))
 
 
-@case("0.2.0 refuses to open a directory of version 4")
+@case("0.2.0 refuses to open a finalized directory")
 def old_program_on_finalized_directory():
     cluster.processes[2].stop()
     process = cluster.start_released(2)
     expect(process.wait() != 0)
-    contains(process.stderr(), "has format version 'quorate-data 4'")
+    contains(process.stderr(), f"has format version 'quorate-data {NEWEST}'")
     for process in cluster.processes.values():
         process.kill()
 
@@ -83,7 +84,7 @@ def mixed_founders():
         equal([versions(server, node)["cluster_version"] for node in (1, 2, 3)], [1, 1, 1])
         server.processes[3].stop()
         server.start(3)
-        wait_announced(server, 1, [4, 4, 4])
+        wait_announced(server, 1, [NEWEST] * 3)
         equal(quorate(server, 1, "upgrade", "finalize")[0], 0)
         wait_finalized(server, [1, 2, 3])
 

@@ -7,6 +7,7 @@ import signal
 import released
 import released_0_3
 from harness import Resp, case, contains, encode, equal, expect, main, settled
+from released import NEWEST
 from upgrade_cluster import (NODES, cluster, expect_refusal, expect_same_replicas, quorate, replace,
                              start_released_cluster, wait_announced, wait_finalized)
 from upgrade_load import Load
@@ -22,7 +23,7 @@ def rolling_upgrade():
         load.wait_served()
         for node in (1, 2):
             replace(load, node, cluster.start)
-        wait_announced(cluster, 1, [4, 4, 3, 3])
+        wait_announced(cluster, 1, [NEWEST, NEWEST, 3, 3])
         expect_refusal(1, [3, 4])
         code, out, err = quorate(cluster, 1, "member", "may-stop", 3, "--wait-s", 30)
         equal(code, 0, out + err)
@@ -36,8 +37,8 @@ def rolling_upgrade():
         released_0_3.check(cluster.resp(1))
         for node in (1, 3, 4):
             replace(load, node, cluster.start)
-        wait_announced(cluster, 2, [4, 4, 4, 4])
-        contains(quorate(cluster, 2, "upgrade", "finalize")[1], "finalized at version 4")
+        wait_announced(cluster, 2, [NEWEST] * 4)
+        contains(quorate(cluster, 2, "upgrade", "finalize")[1], f"finalized at version {NEWEST}")
         wait_finalized(cluster, NODES)
         load.wait_served()
         load.check_new_commands(3)
@@ -47,12 +48,12 @@ def rolling_upgrade():
     released_0_3.check(cluster.resp(3))
 
 
-@case("0.3.0 refuses to open a directory of version 4")
+@case("0.3.0 refuses to open a finalized directory")
 def old_program_on_finalized_directory():
     cluster.processes[2].stop()
     process = cluster.start_released(2)
     expect(process.wait() != 0)
-    contains(process.stderr(), "has format version 'quorate-data 4'")
+    contains(process.stderr(), f"has format version 'quorate-data {NEWEST}'")
 
 
 @case("a leader of 0.3.0 serves the pages that a transaction across shards fetches ahead")
@@ -121,7 +122,7 @@ def redis_7_4():
         settled(mixed.resp(1), "DBSIZE")
         with Resp(mixed.resp(1)) as client:
             equal(observe_version(client, "b"), before)
-            contains(quorate(mixed, 1, "upgrade", "finalize")[1], "finalized at version 4")
+            contains(quorate(mixed, 1, "upgrade", "finalize")[1], f"finalized at version {NEWEST}")
             wait_finalized(mixed, [1])
             equal(observe_version(client, "c"),
                   [None, b"7.4.0", b"7.4.0", b"0.1", b"0.1", 1, True, True])

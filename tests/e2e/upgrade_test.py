@@ -13,6 +13,7 @@ import signal
 import released
 from harness import (QUORATE, Process, case, contains, equal, expect, free_base_port, main,
                      new_directory, note, run, wait_until)
+from released import NEWEST
 from upgrade_cluster import (NODES, SPARE, cluster, expect_refusal, expect_same_replicas, metric,
                              quorate, replace, start_released_cluster, versions, wait_announced,
                              wait_finalized)
@@ -24,7 +25,7 @@ ROUNDS = 5 if os.environ.get("QUORATE_LONG") == "1" else 1
 def upgrade_and_roll_back(load):
     for node in (1, 2):
         replace(load, node, cluster.start)
-    wait_announced(cluster, 1, [4, 4, None, None])
+    wait_announced(cluster, 1, [NEWEST, NEWEST, None, None])
     expect_refusal(1, [3, 4])
     contains(quorate(cluster, 1, "status")[1], "not finalized")
     contains(quorate(cluster, 1, "keyspace", "alter", "default", "--order", "full")[2],
@@ -33,7 +34,7 @@ def upgrade_and_roll_back(load):
     equal(metric(1, "quorate_cluster_version"), 1)
     for node in (3, 4):
         replace(load, node, cluster.start)
-    wait_announced(cluster, 1, [4, 4, 4, 4])
+    wait_announced(cluster, 1, [NEWEST] * 4)
     load.check(3)
 
     # After a kill, the released program replays the log that the current one wrote.
@@ -55,17 +56,17 @@ def rolling_upgrade():
             upgrade_and_roll_back(load)
         for node in NODES:
             replace(load, node, cluster.start)
-        wait_announced(cluster, 2, [4, 4, 4, 4])
+        wait_announced(cluster, 2, [NEWEST] * 4)
         code, output, errors = quorate(cluster, 2, "upgrade", "finalize")
         equal(code, 0, errors)
-        contains(output, "finalized at version 4")
+        contains(output, f"finalized at version {NEWEST}")
         wait_finalized(cluster, NODES)
         load.wait_served()
         replace(load, 1, cluster.start, signal.SIGKILL)
     for node in NODES:
         load.check(node)
         expect_same_replicas(node)
-        equal(metric(node, "quorate_cluster_version"), 4)
+        equal(metric(node, "quorate_cluster_version"), NEWEST)
     equal(quorate(cluster, 3, "upgrade", "finalize")[0], 0, "finalizing again")
     note("acknowledged rounds of writes: " + ", ".join(
         f"{len(writer.acknowledged)} of {writer.attempted}" for writer in load.writers))
@@ -75,7 +76,7 @@ def rolling_upgrade():
 def old_joiner():
     flags = {"cluster": None, "join": f"127.0.0.1:{cluster.peer(1)}"}
     process = cluster.start_released(SPARE, **flags)
-    wait_until(lambda: "finalized at version 4" in process.stderr(), 30, "the reason is logged")
+    wait_until(lambda: f"finalized at version {NEWEST}" in process.stderr(), 30, "it logs why")
     equal(len(cluster.status(1)["nodes"]), len(NODES))
     process.stop()
     cluster.start(SPARE, **flags)
@@ -87,7 +88,7 @@ def old_program_on_finalized_directory():
     cluster.processes[2].stop()
     process = cluster.start_released(2)
     expect(process.wait() != 0)
-    contains(process.stderr(), "has format version 'quorate-data 4'")
+    contains(process.stderr(), f"has format version 'quorate-data {NEWEST}'")
     for process in cluster.processes.values():
         process.kill()
 
@@ -99,13 +100,13 @@ def mixed_founders():
         server.start(2)
         server.start_released(3)
         server.wait_ready()
-        wait_announced(server, 1, [4, 4, None])
+        wait_announced(server, 1, [NEWEST, NEWEST, None])
         equal(versions(server, 1)["cluster_version"], 1)
 
         server.processes[3].stop()
         copy = shutil.copytree(server.data_directory(3), server.directory / "copy")
         server.start(3)
-        wait_announced(server, 1, [4, 4, 4])
+        wait_announced(server, 1, [NEWEST] * 3)
         equal(quorate(server, 1, "upgrade", "finalize")[0], 0)
         wait_finalized(server, [1, 2, 3])
 
@@ -127,7 +128,7 @@ def new_clusters():
         server.start_all()
         wait_finalized(server, [1])
         wait_until(lambda: [one["supported_version"] for one in versions(server, 1)["nodes"]]
-                   == [4, 4], 30, "the second cell has joined")
+                   == [NEWEST, NEWEST], 30, "the second cell has joined")
     with released.Mixed(3, ["--shards", "1"]) as server:
         server.start_all()
         wait_finalized(server, [1, 2, 3])
@@ -166,7 +167,7 @@ def profiles():
             for process in processes:
                 expect(process.is_running(), process.stderr)
             found = [(path.parent / "VERSION").read_text() for path in directory.rglob("identity")]
-            return found == ["quorate-data 4\n"] * len(nodes)
+            return found == [f"quorate-data {NEWEST}\n"] * len(nodes)
         wait_until(is_finalized, 30, f"{profile} is finalized")
         for process in processes:
             process.kill()

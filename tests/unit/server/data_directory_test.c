@@ -90,10 +90,10 @@ TEST(another_format_is_refused_and_left_as_it_is)
     make(&place);
     EXPECT(data_directory_open(place.path, &directory, place.error, sizeof place.error) == Q_OK);
     data_directory_close(&directory);
-    put(&place, "VERSION", "quorate-data 5\n");
+    put(&place, "VERSION", "quorate-data 6\n");
     EXPECT(data_directory_open(place.path, &directory, place.error, sizeof place.error) ==
            Q_EINVAL);
-    EXPECT(strstr(place.error, "quorate-data 5") != NULL);
+    EXPECT(strstr(place.error, "quorate-data 6") != NULL);
     EXPECT(data_directory_open(place.path, &directory, place.error, sizeof place.error) ==
            Q_EINVAL);
     clean(&place);
@@ -111,8 +111,8 @@ TEST(no_flipped_bit_in_the_version_is_overlooked)
     for (int bit = 0; bit < size * 8; bit++) {
         version[bit / 8] = (char)(version[bit / 8] ^ (1 << bit % 8));
         put(&place, "VERSION", version);
-        /* One bit makes 3 of 1. That only keeps earlier releases from opening the directory. */
-        if (strcmp(version, "quorate-data 3\n") != 0) {
+        /* One bit makes 3 or 5 of 1. That only keeps earlier releases from opening it. */
+        if (strcmp(version, "quorate-data 3\n") != 0 && strcmp(version, "quorate-data 5\n") != 0) {
             EXPECT(data_directory_open(place.path, &directory, place.error, sizeof place.error) ==
                    Q_EINVAL);
             EXPECT(strstr(place.error, "has format version") != NULL);

@@ -1,0 +1,103 @@
+#!/usr/bin/env python3
+# takes: 30 s
+# time limit: 1200 s
+"""A rolling upgrade from release 0.4.0 under load, with a running archiver."""
+import signal
+
+import released
+import released_0_4
+from archiver import Archiver, url_of
+from harness import QUORATE, Resp, case, contains, equal, expect, main, resp, wait_until
+from released import NEWEST
+from upgrade_cluster import (NODES, cluster, expect_refusal, expect_same_replicas, quorate, replace,
+                             start_released_cluster, wait_announced, wait_finalized)
+from upgrade_load import TAGS, Load
+
+cluster.release = "0.4.0"
+
+
+def restorable_point(archiver, load):
+    """A time that the archive has reached, and the rounds that were acknowledged before it."""
+    rounds = set(load.writers[0].acknowledged)
+    return archiver.catch_up(), rounds
+
+
+def expect_restored(archiver, name, at, rounds):
+    archiver.restore(at, "--keyspace", "default", "--as", name, "--shards", 1)
+    with Resp(cluster.resp(1)) as client:
+        client.ok("SELECT", name)
+        pushed, twins = ([int(item) for tag in range(TAGS)
+                          for item in client.ok("LRANGE", f"{{{tag}}}{key}", 0, -1)]
+                         for key in ("list", "twin"))
+        equal(rounds - set(pushed), set(), "lost transactions")
+        equal(pushed, twins, "parts of transactions")
+        equal(set(client.ok("MGET", *(f"once:{i}" for i in rounds))), {b"1"})
+
+
+def wait_for_shards():
+    """The keyspace of released_0_4.py has one replica of each shard, which may have restarted."""
+    def is_served(node):
+        with Resp(cluster.resp(node)) as client:
+            return (client.command("SELECT", released_0_4.DATABASE) == "OK"
+                    and isinstance(client.command("DBSIZE"), int))
+    wait_until(lambda: all(map(is_served, NODES)), 60, "every node serves the keyspace")
+
+
+@case("upgrading from 0.4.0, a rollback and finalizing lose nothing, in the cluster or its archive")
+def rolling_upgrade():
+    start_released_cluster()
+    archiver = Archiver(url_of(cluster))
+    archiver.program = released.program(cluster.release)
+    for words in released_0_4.SETUP:
+        archiver.quorate(*words)
+    wait_for_shards()
+    released_0_4.fill(cluster.resp(1), released.GENERATIONS[0])
+    with archiver, Load(cluster) as load:
+        load.wait_served()
+        for node in (1, 2):
+            replace(load, node, cluster.start)
+        wait_announced(cluster, 1, [NEWEST, NEWEST, 4, 4])
+        expect_refusal(1, [3, 4])
+        wait_for_shards()
+        released_0_4.fill(cluster.resp(1), released.GENERATIONS[1])
+        # After a kill, the released program replays the log that the current one wrote.
+        replace(load, 1, cluster.start_released, signal.SIGKILL)
+        equal(cluster.data_version(1), "quorate-data 4")
+        load.check(1)
+        wait_for_shards()
+        released_0_4.check(cluster.resp(1))
+        for node in (1, 3, 4):
+            replace(load, node, cluster.start)
+        wait_announced(cluster, 2, [NEWEST] * 4)
+        before = restorable_point(archiver, load)
+        archiver.restore(before[0], "--verify-only")
+
+        archiver.stop()
+        archiver.program = QUORATE
+        archiver.start()
+        contains(quorate(cluster, 2, "upgrade", "finalize")[1], f"finalized at version {NEWEST}")
+        wait_finalized(cluster, NODES)
+        load.wait_served()
+        load.check_new_commands(3)
+        after = restorable_point(archiver, load)
+    for node in NODES:
+        load.check(node)
+        expect_same_replicas(node)
+    released_0_4.check(cluster.resp(3))
+    equal(resp(cluster.resp(4), "EVAL", "return redis.call('ECHO', 0.1)", 0), b"0.1")
+    equal(archiver.listing()["gaps"], [])
+    archiver.backup("--verify")
+    expect_restored(archiver, "before", *before)
+    expect_restored(archiver, "after", *after)
+
+
+@case("0.4.0 refuses to open a finalized directory")
+def old_program_on_finalized_directory():
+    cluster.processes[2].stop()
+    process = cluster.start_released(2)
+    expect(process.wait() != 0)
+    contains(process.stderr(), f"has format version 'quorate-data {NEWEST}'")
+
+
+if __name__ == "__main__":
+    main()
