@@ -42,7 +42,7 @@ if(QUORATE_LTO AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_BUILD_TYPE STREQ
     front/resp/resp_dispatch.c
     front/resp/resp_isolation.c front/resp/resp_observe.c front/resp/resp_options.c
     front/resp/resp_prepare.c front/resp/resp_print.c front/resp/resp_publish.c
-    front/resp/resp_scripts.c front/resp/resp_session.c front/resp/resp_slots.c
+    front/resp/resp_scripts.c front/resp/resp_session.c front/resp/reply_queue.c
     front/commands.c front/resp/resp_redirect.c front/resp/resp_select.c
     front/resp/resp_slow.c front/resp/resp_subscribe.c front/resp/resp_transfer.c
     front/resp/resp_wait.c front/resp/swap_gate.c

@@ -87,6 +87,8 @@ PURE_HEADERS = {"inttypes.h", "limits.h", "stdalign.h", "stdbool.h", "stddef.h",
 WORLD_HEADERS = re.compile(r"(pthread|semaphore|threads|unistd|fcntl|poll|signal|time|netdb)\.h"
                            r"|(sys|netinet|arpa|linux)/.*")
 
+# http_commands.c is the transport of a RESP session of its own.
+OUTPUT_OWNERS = re.compile(r"src/front/(session|resp/reply_queue|http/keys/http_commands)\.[ch]")
 ANYWHERE = {
     "strcpy": "memcpy with a size, or base/os/buf",
     "strncpy": "memcpy with a size, or base/os/buf",
@@ -271,6 +273,9 @@ def check_code(path, text, code):
             yield number, "banned-call", f"{match.group(1)}: use {banned[match.group(1)]}"
         if "Q_PLANT(" in line and path.startswith("src/") and path != "src/base/plant.h":
             yield number, "plant", "planted bugs are patches: see scripts/plant_patches.py"
+        if (re.search(r"\b(session|reply_queue)_output\(", line) and room_of(path) == "front"
+                and not OUTPUT_OWNERS.fullmatch(path)):
+            yield number, "reply-queue", "write to a connection through front/resp/reply_queue.h"
         if "//" in line:
             yield number, "line-comment", "write /* ... */"
     if path.endswith(".h") and not text.startswith("/*"):
@@ -398,6 +403,7 @@ PLANTS = [
     ("pure-header", {"src/wire/a.c": "#include <stdlib.h>\n"}, None),
     ("pure-header", {"src/base/a.c": "#include <time.h>\n"}, None),
     ("world-header", {"src/node/a.c": "#include <sys/socket.h>\n"}, None),
+    ("reply-queue", {"src/front/a.c": "void *a = session_output(b);\n"}, None),
     ("banned-call", {"src/node/a.c": "int a = atoi(b);\n"}, None),
     ("banned-call", {"src/node/a.c": "void *a = malloc(1);\n"}, None),
     ("banned-call", {"src/server/a.c": "long a = time(NULL);\n"}, None),

@@ -214,6 +214,9 @@ static void collect(struct actor *actor)
     }
     session_resume(session);
     if (session_wants_close(session)) {
+        if (actor->role->closed != NULL) {
+            actor->role->closed(actor);
+        }
         disconnect(actor);
     }
 }

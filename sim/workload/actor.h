@@ -26,6 +26,8 @@ struct actor_role {
     void (*hear)(struct actor *actor, uint32_t at, const struct resp_reply *reply);
     /* The connection was lost before the last reply. May be NULL. */
     void (*lose)(struct actor *actor);
+    /* The node is closing the connection. May be NULL. */
+    void (*closed)(struct actor *actor);
     bool takes_pushes;
     bool stays;         /* It changes its node only when it must. */
     bool gathers;       /* It mostly connects to the node of the first actor of its role. */

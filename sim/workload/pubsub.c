@@ -171,12 +171,6 @@ static void subscriber_hear(struct actor *actor, uint32_t at, const struct resp_
         from--;
     }
     int64_t last = 0; /* The message, or the number of subscriptions. */
-    if (resp_is_error(reply, "BEHIND a message ")) {
-        publications_overtaken(&actor->world->pubsub.publications);
-    }
-    if (resp_is_error(reply, "BEHIND ")) {
-        return; /* Its connection ends. */
-    }
     if (reply->kind != RESP_ARRAY ||
         !bytes_to_int64(bytes_of(text.data + from, text.size - from), &last)) {
         actor_complain(actor, reply);
@@ -187,6 +181,14 @@ static void subscriber_hear(struct actor *actor, uint32_t at, const struct resp_
         publications_subscribed(&actor->world->pubsub.publications, actor->number);
     }
     actor->is_greeted = true;
+}
+
+/* A client is not told why it is dropped, so the checker asks the session. */
+static void subscriber_closed(struct actor *actor)
+{
+    if (session_was_dropped_for(actor->connection.session, DROP_LATE_MESSAGE)) {
+        publications_overtaken(&actor->world->pubsub.publications);
+    }
 }
 
 static bool subscriber_has_work(const struct actor *actor)
@@ -205,6 +207,7 @@ void pubsub_init(struct world *world)
                                                  .has_work = subscriber_has_work,
                                                  .act = subscriber_act,
                                                  .hear = subscriber_hear,
+                                                 .closed = subscriber_closed,
                                                  .takes_pushes = true};
     const struct sim_options *options = &world->options;
     world->pubsub.publications.violation = &world->violation;

@@ -238,6 +238,7 @@ static void print_node(struct buf *out, const struct front *front)
                       (unsigned long long)status.lease_reads);
     buf_append_format(out, "quorate_leader_reads_total{by=\"read_index\"} %llu\n",
                       (unsigned long long)status.read_index_reads);
+    drops_print_metrics(front, out);
 }
 
 /* ---- others ---- */

@@ -9,6 +9,8 @@
 #include "front/http/http_session.h"
 #include "front/http/long_poll.h"
 #include "front/pubsub/inbox.h"
+#include "front/resp/reply_queue.h"
+#include "front/resp/resp_dispatch.h"
 #include "front/resp/resp_observe.h"
 #include "front/resp/resp_session.h"
 #include "front/resp/script_caches.h"
@@ -85,6 +87,7 @@ struct session *session_new(struct front *front,
     case SESSION_HTTP: session->http = http_session_new(session); break;
     case SESSION_RING: session->ring = ring_session_new(session); break;
     }
+    session->output = session_output(session);
     return session;
 }
 
@@ -116,7 +119,6 @@ void session_free(struct session *session)
     ring_session_free(session->ring);
     pipeline_deinit(&session->pipeline);
     buf_deinit(&session->input);
-    buf_deinit(&session->output);
     list_remove(&session->link);
     Q_CHECK(session->front->session_count > 0);
     session->front->session_count--;
@@ -197,7 +199,7 @@ size_t session_input_size(const struct session *session)
 
 size_t session_memory(const struct session *session)
 {
-    const size_t buffers = session->input.capacity + session->output.capacity;
+    const size_t buffers = session->input.capacity + session->output->capacity;
     switch (session->kind) {
     case SESSION_RESP: return buffers + resp_session_memory(session->resp);
     case SESSION_HTTP: return buffers + http_session_memory(session->http);
@@ -214,15 +216,24 @@ size_t session_output_limit(const struct session *session)
     return allowed < most ? allowed : most;
 }
 
+void session_refuse_input(struct session *session, struct bytes error)
+{
+    Q_CHECK(session->kind == SESSION_RESP);
+    dispatch_refuse_input(session->resp, error);
+}
+
 struct buf *session_output(struct session *session)
 {
-    return &session->output;
+    if (session->kind == SESSION_RESP) {
+        return reply_queue_output(session->resp);
+    }
+    return session->kind == SESSION_HTTP ? &session->http->output : &session->ring->output;
 }
 
 Q_FLATTEN bool session_is_full(const struct session *session)
 {
     const size_t output_limit = session_output_limit(session);
-    if (buf_size(&session->output) >= output_limit) {
+    if (buf_size(session->output) >= output_limit) {
         return true;
     }
     switch (session->kind) {
@@ -235,12 +246,12 @@ Q_FLATTEN bool session_is_full(const struct session *session)
 
 void session_resume(struct session *session)
 {
-    if (buf_size(&session->output) == 0 && session->output.capacity > SESSION_OUTPUT_MAX) {
-        buf_deinit(&session->output);
+    if (buf_size(session->output) == 0 && session->output->capacity > SESSION_OUTPUT_MAX) {
+        buf_deinit(session_output(session));
     }
-    const size_t before = buf_size(&session->output);
+    const size_t before = buf_size(session->output);
     process(session);
-    if (buf_size(&session->output) != before || session_wants_close(session)) {
+    if (buf_size(session->output) != before || session_wants_close(session)) {
         session_wake(session);
     }
 }

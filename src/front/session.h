@@ -17,6 +17,7 @@
 #include "front/fair_share.h"
 #include "front/http/console/console.h"
 #include "front/http/http_dialect.h"
+#include "front/resp/resp_drop.h"
 #include "front/settings.h"
 #include "front/slow_log.h"
 #include "node/node.h"
@@ -149,6 +150,7 @@ struct front {
     struct list monitors;      /* Sessions in MONITOR; all zero before the first. */
     struct hash_table clients; /* RESP sessions by id (front/resp/resp_client.h). */
     struct failover failover;
+    struct drops drops;
     struct client_pause pause;
     struct swapping swapping;
     struct list transfers;     /* MOVEs and COPYs under way; all zero before the first. */
@@ -186,7 +188,10 @@ uint8_t *session_input_reserve(struct session *session, size_t size);
 size_t session_input_size(const struct session *session);
 /* `size` bytes arrived: handles every whole command. */
 void session_input_added(struct session *session, size_t size);
-/* What has to be written; the owner trims what it wrote. */
+/* The owner has discarded a RESP client's further input. `error` answers the first command of it,
+ * and the session closes. */
+void session_refuse_input(struct session *session, struct bytes error);
+/* What has to be written. The owner trims what it wrote, and never appends. */
 struct buf *session_output(struct session *session);
 /* The memory that input and replies take now; what waits in the node not counted. */
 size_t session_memory(const struct session *session);

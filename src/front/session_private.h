@@ -31,12 +31,12 @@ struct session {
     bool has_ended;    /* The client has closed its side. */
     bool is_gone;      /* Its socket has broken, so replies are discarded. */
     bool ends_long_polls;
-    struct list long_polls; /* Feeds; borrowed (front/http/long_poll.h). */
+    struct list long_polls;   /* Feeds; borrowed (front/http/long_poll.h). */
+    const struct buf *output; /* Owned and written by the protocol: see reply_queue.h for RESP. */
     /* Owned. */
     struct login login;
     struct pipeline pipeline;
     struct buf input;
-    struct buf output;
     struct resp_session *resp; /* The one of `kind`. */
     struct http_session *http;
     struct ring_session *ring;

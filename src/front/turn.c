@@ -45,6 +45,7 @@ void front_turn(struct front *front)
     script_caches_turn(front, now_ms);
     tracking_turn(front, now_ms);
     ring_held_turn(front, now_ms);
+    drops_turn(front, now_ms);
     if (front->metrics != NULL && now_ms >= front->metrics->commands.rate.sampled_at_ms + 1000) {
         sample_rates(front, now_ms);
     }
@@ -68,6 +69,8 @@ uint64_t front_deadline(const struct front *front)
     at_ms = ring_ms < at_ms ? ring_ms : at_ms;
     const uint64_t inbox_ms = inbox_deadline(front);
     at_ms = inbox_ms < at_ms ? inbox_ms : at_ms;
+    const uint64_t drops_ms = drops_deadline(front);
+    at_ms = drops_ms < at_ms ? drops_ms : at_ms;
     at_ms = audience_has_work(front) ? 0 : at_ms;
     return tracking_ms < at_ms ? tracking_ms : at_ms;
 }

@@ -432,7 +432,7 @@ static void tell_overrun(struct connection *connection)
     if (connection->is_overrun && !connection->was_told && !owner->is_busy(connection->session) &&
         !owner->is_full(connection->session)) {
         connection->was_told = true;
-        buf_append(owner->output(connection->session), connection->listener->options.overrun);
+        owner->refuse_input(connection->session, connection->listener->options.overrun);
         connection_wake(connection);
     }
 }

@@ -56,6 +56,8 @@ struct connection_owner {
      * say what means nothing, if there is such a thing here, and who has gone answers with a
      * reset. NULL: there is no such thing. */
     void (*probe)(void *session);
+    /* Answers the next request with `error`. Needed only if the listener has an `overrun` text. */
+    void (*refuse_input)(void *session, struct bytes error);
     /* The socket has broken, and all further output is discarded. May be NULL. */
     void (*gone)(void *session);
     /* The connection is to end soon: answer long polls now, and announce the end with the last

@@ -113,6 +113,11 @@ static void probe(void *session)
     session_probe(session);
 }
 
+static void refuse_input(void *session, struct bytes error)
+{
+    session_refuse_input(session, error);
+}
+
 static void gone(void *session)
 {
     session_note_gone(session);
@@ -171,6 +176,7 @@ struct connection_owner clients_owner(
         .is_mid_command = is_mid_command,
         .is_busy = is_busy,
         .probe = probe,
+        .refuse_input = refuse_input,
         .gone = gone,
         .finish = finish,
         .is_polling = is_polling,

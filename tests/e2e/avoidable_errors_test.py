@@ -288,7 +288,7 @@ def delayed_messages():
                     proxy.cut.clear()
                 if not has_other_writer:
                     equal([subscriber.read()[2] for _ in range(2)], [b"first", b"second"])
-            contains(str(subscriber.read()), "BEHIND")
+            equal(subscriber.file.read(), b"", "it is closed without an error")
 
 
 if __name__ == "__main__":

@@ -148,8 +148,7 @@ def missed():
                     writer.ok("EVAL", script, 1, key)
             finally:
                 pair.processes[2].send_signal(signal.SIGCONT)
-            contains(str(subscriber.read()), "BEHIND")
-            expect(subscriber.is_closed_by_peer())
+            equal(subscriber.file.read(), b"", "it is closed without an error")
 
 
 def replace(nodes, node):

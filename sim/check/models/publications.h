@@ -43,7 +43,7 @@ struct publications {
     struct published all[PUBLICATIONS_MAX];
     uint32_t count;
     uint32_t delivery_count;
-    uint32_t overtaken_at; /* The count when a subscriber was first told of a late message. */
+    uint32_t overtaken_at; /* The count when a subscriber was first dropped for a late message. */
     uint32_t connections[SUBSCRIBERS]; /* From 1. */
 };
 

@@ -4,6 +4,8 @@
 #include "base/inline.h"
 #include "front/acl/directory.h"
 #include "front/acl/resp_permission.h"
+#include "front/resp/reply_queue.h"
+#include "front/resp/resp_dispatch.h"
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_observe.h"
 #include "front/resp/resp_options.h"
@@ -201,8 +203,7 @@ void resp_access_limit_input(struct resp_session *resp)
     struct session *session = resp->session;
     if (buf_size(&session->input) > ANONYMOUS_INPUT_MAX && resp->slot_count == 0 &&
         must_log_in(session) && session_is_mid_command(session)) {
-        resp_print_error_format(&session->output, "NOAUTH", "Authentication required.");
-        resp->is_closing = true;
+        dispatch_refuse_input(resp, bytes_of_text("-NOAUTH Authentication required.\r\n"));
         buf_clear(&session->input);
     }
 }
@@ -224,9 +225,10 @@ void resp_access_revoke(struct resp_session *resp, bool is_logged_out)
             task->abandon(task);
         }
     }
-    if (was_subscribed || is_logged_out) {
-        resp->is_closing = true;
-        session_wake(resp->session);
+    if (was_subscribed) {
+        resp_drop(resp, DROP_PERMISSIONS, "its user has lost permissions");
+    } else if (is_logged_out) {
+        reply_queue_close(resp);
     }
 }
 

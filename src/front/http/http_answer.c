@@ -9,7 +9,7 @@
 static void print_head(struct http_session *http, struct http_head *head)
 {
     audit_request_end(http, head->status);
-    struct buf *out = &http->session->output;
+    struct buf *out = &http->output;
     const size_t head_max = HTTP_HEAD_PRINTED_MAX + buf_size(&http->headers);
     struct writer w = writer_of(buf_reserve(out, head_max), head_max);
     http->close_after = http->close_after || http->is_last;
@@ -29,7 +29,7 @@ static void answer(
         .status = status, .content_type = type, .content_length = body.size, .allow = allow};
     print_head(http, &head);
     if (!http->is_head) {
-        buf_append(&http->session->output, body);
+        buf_append(&http->output, body);
     }
     http->is_closing = http->close_after;
 }
@@ -44,7 +44,7 @@ void http_stream_begin(struct http_session *http, const char *type)
 
 void http_stream_add(struct http_session *http, struct bytes piece)
 {
-    struct buf *out = &http->session->output;
+    struct buf *out = &http->output;
     if (http->is_head || piece.size == 0) {
         return; /* A chunk of no size would be the end. */
     }
@@ -58,7 +58,7 @@ void http_stream_add(struct http_session *http, struct bytes piece)
 void http_stream_end(struct http_session *http)
 {
     if (!http->is_head && http->stream == HTTP_FRAMING_CHUNKED) {
-        buf_append_text(&http->session->output, "0\r\n\r\n");
+        buf_append_text(&http->output, "0\r\n\r\n");
     }
     http->is_closing = http->close_after;
 }

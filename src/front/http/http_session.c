@@ -51,6 +51,7 @@ void http_session_free(struct http_session *http)
         router_cancel(http->session->front->node->router, &http->node_request);
     }
     http_overflow_release(http);
+    buf_deinit(&http->output);
     buf_deinit(&http->headers);
     buf_deinit(&http->held);
     buf_deinit(&http->kept);
@@ -160,7 +161,7 @@ static bool has_room(const struct http_session *http)
 {
     return !http->is_closing && !http->is_waiting && http->held.data == NULL &&
            !http->session->login.is_waiting &&
-           buf_size(&http->session->output) < session_output_limit(http->session);
+           buf_size(&http->output) < session_output_limit(http->session);
 }
 
 /* The request's slices point into the input, which moves when more arrives: that memory is set
@@ -222,7 +223,7 @@ void http_session_process(struct http_session *http)
         }
         if (result == Q_EAGAIN && http->parser.expects_continue) {
             http->parser.expects_continue = false;
-            buf_append_text(&http->session->output, go_on);
+            buf_append_text(&http->output, go_on);
         }
         if (result == Q_EAGAIN) {
             break;
@@ -232,7 +233,7 @@ void http_session_process(struct http_session *http)
             break;
         }
         if (http->request.expects_continue) {
-            buf_append_text(&http->session->output, go_on);
+            buf_append_text(&http->output, go_on);
         }
         http->is_head = http->request.method == HTTP_METHOD_HEAD;
         http->is_event_source =
@@ -261,7 +262,7 @@ bool http_session_probe(struct http_session *http)
     if (!http->is_waiting || has_begun || http->request.minor == 0) {
         return false;
     }
-    buf_append_text(&http->session->output, go_on);
+    buf_append_text(&http->output, go_on);
     return true;
 }
 

@@ -44,6 +44,7 @@ struct http_session {
     struct http_task *task;     /* Borrowed; NULL = none is under way. */
     struct token *token;        /* Likewise; of the last request that had one. */
     bool tells_token;           /* This one has. */
+    struct buf output;          /* Not sent yet. */
     struct buf headers;         /* Of the next answer, beside the usual ones. */
     struct buf kept;            /* Of the request, by its dialect, until it is answered. */
     struct buf held;  /* The bytes of `request` while it waits for its login or for SWAPDB. */

@@ -7,6 +7,7 @@
 #include "base/os/heap.h"
 #include "db/publication.h"
 #include "front/pubsub/audience.h"
+#include "front/resp/reply_queue.h"
 #include "front/resp/resp_sentinel.h"
 #include "front/resp/resp_session.h"
 
@@ -212,44 +213,19 @@ enum topic_kind subscription_kind(const struct subscription *subscription)
 
 /* ---- delivery ---- */
 
-void push_print_head(struct buf *out, int protocol, size_t count)
-{
-    const uint8_t head[] = {protocol == RESP3 ? '>' : '*', (uint8_t)('0' + count), '\r', '\n'};
-    Q_CHECK(count < 10);
-    buf_append(out, bytes_of(head, sizeof head));
-}
-
-bool push_is_possible(struct resp_session *resp)
-{
-    struct session *session = resp->session;
-    if (!session->is_killed && buf_size(&session->output) > PUSH_OUTPUT_MAX) {
-        session->is_killed = true;
-        buf_deinit(&session->output);
-        session_wake(session);
-    }
-    return !session->is_killed && !resp->is_closing;
-}
-
 bool subscription_push(const struct subscription *subscription,
                        struct bytes channel,
                        struct bytes message)
 {
     static const char *const NAMES[TOPIC_KIND_COUNT] = {"message", "pmessage", "smessage"};
-    struct resp_session *resp = subscription->subscriber->resp;
-    if (!push_is_possible(resp)) {
-        return false;
-    }
     const struct topic *topic = subscription->topic;
-    struct buf *out = &resp->session->output;
-    push_print_head(out, resp->protocol, topic->kind == TOPIC_PATTERN ? 4 : 3);
-    resp_print_text(out, NAMES[topic->kind]);
+    struct push push = {.words = {bytes_of_text(NAMES[topic->kind])}, .word_count = 1};
     if (topic->kind == TOPIC_PATTERN) {
-        resp_print_bulk(out, name_of(topic));
+        push.words[push.word_count++] = name_of(topic);
     }
-    resp_print_bulk(out, channel);
-    resp_print_bulk(out, message);
-    session_wake(resp->session);
-    return true;
+    push.words[push.word_count++] = channel;
+    push.words[push.word_count++] = message;
+    return reply_queue_push(subscription->subscriber->resp, &push);
 }
 
 /* Returns whether the subscription counts as a receiver. */
@@ -263,7 +239,7 @@ static bool only_count(const struct subscription *subscription,
 {
     (void)channel;
     (void)message;
-    return push_is_possible(subscription->subscriber->resp);
+    return reply_queue_takes_push(subscription->subscriber->resp);
 }
 
 static bool disconnect(const struct subscription *subscription,
@@ -272,9 +248,8 @@ static bool disconnect(const struct subscription *subscription,
 {
     (void)channel;
     (void)message;
-    subscriber_disconnect(subscription->subscriber,
-                          bytes_of_text("BEHIND a message has reached this node after a later one "
-                                        "of its publisher; subscribe again"));
+    resp_drop(subscription->subscriber->resp, DROP_LATE_MESSAGE,
+              "a message arrived after a later one of its publisher");
     return false;
 }
 
@@ -325,16 +300,6 @@ uint64_t channels_count_receivers(const struct front *front, const struct public
 void channels_disconnect_receivers(const struct front *front, const struct publication *publication)
 {
     (void)deliver(front->channels, publication, disconnect); /* None counts. */
-}
-
-void subscriber_disconnect(const struct subscriber *subscriber, struct bytes error)
-{
-    struct resp_session *resp = subscriber->resp;
-    if (!resp->is_closing) {
-        resp_print_error(&resp->session->output, error);
-        resp->is_closing = true;
-        session_wake(resp->session);
-    }
 }
 
 /* ---- answers to other nodes ---- */

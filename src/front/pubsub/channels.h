@@ -27,9 +27,6 @@ enum topic_kind { TOPIC_CHANNEL, TOPIC_PATTERN, TOPIC_SHARD_CHANNEL, TOPIC_KIND_
 #define QUESTION_NUMSUB 'N'
 #define QUESTION_LIST   'L'
 
-/* Unread output past which a connection is closed instead of getting another message. */
-#define PUSH_OUTPUT_MAX ((size_t)32 * 1024 * 1024)
-
 /* One connection's subscriptions. */
 struct subscriber {
     struct resp_session *resp;
@@ -70,9 +67,6 @@ enum topic_kind subscription_kind(const struct subscription *subscription);
 bool subscription_push(const struct subscription *subscription,
                        struct bytes channel,
                        struct bytes message);
-/* Whether the connection can take more output that it has not asked for; if not, it is closed. */
-bool push_is_possible(struct resp_session *resp);
-void push_print_head(struct buf *out, int protocol, size_t count);
 
 /* Pushes a message to the node's subscribers, and returns their number. */
 uint64_t channels_deliver(const struct front *front, const struct publication *publication);
@@ -81,8 +75,6 @@ uint64_t channels_count_receivers(const struct front *front, const struct public
 /* Disconnects them instead, because the message is too late. */
 void channels_disconnect_receivers(const struct front *front,
                                    const struct publication *publication);
-/* Sends the error, and closes the connection. */
-void subscriber_disconnect(const struct subscriber *subscriber, struct bytes error);
 
 /* Appends the answer to one of the messages above, of about `room` bytes at most. */
 void pubsub_receive(const struct front *front,

@@ -13,8 +13,6 @@
 #define LINGER_MS  10000
 #define QUEUE_KEEP ((size_t)4096)
 
-#define TEXT_MISSED "BEHIND this node may have missed messages: %s; subscribe again"
-
 struct inbox {
     struct message_feed *feed; /* Owned. NULL = there is none, and the queue is empty. */
     struct buf queue;    /* Each item: a position, and a sized publication that replaces it. */
@@ -187,16 +185,13 @@ static struct inbox *need_feed(struct front *front)
 
 static void end_feed(struct front *front, const char *cause, uint64_t now_ms)
 {
-    struct buf error = {0};
-    buf_append_format(&error, TEXT_MISSED, cause);
     struct subscriber *subscriber = subscriber_next(front, NULL);
     for (; subscriber != NULL; subscriber = subscriber_next(front, subscriber)) {
         if (subscriber_needs_feed(subscriber)) {
             Q_MARK(MESSAGE_MISSED);
-            subscriber_disconnect(subscriber, buf_bytes(&error));
+            resp_drop(subscriber->resp, DROP_MISSED_MESSAGES, cause);
         }
     }
-    buf_deinit(&error);
     message_feed_free(front->inbox->feed);
     front->inbox->feed = NULL;
     buf_deinit(&front->inbox->deferred);

@@ -9,6 +9,8 @@
 #include "front/resp/resp_session.h"
 #include "front/watch/feed.h"
 
+#include <stdio.h>
+
 /* Unread output past which no more messages are made. */
 #define OUTPUT_MAX ((size_t)16 * 1024)
 #define PAGE_COUNT 200
@@ -141,7 +143,7 @@ static void go_on(struct followed *followed)
     followed->is_going = true;
     while (followed->goes_on && !followed->is_paused) {
         followed->goes_on = false;
-        followed->is_paused = buf_size(&followed->subscriber->resp->session->output) >= OUTPUT_MAX;
+        followed->is_paused = buf_size(followed->subscriber->resp->session->output) >= OUTPUT_MAX;
         if (!followed->is_paused) {
             feed_go(&followed->feed);
         }
@@ -156,12 +158,13 @@ static void on_done(struct feed *feed, struct bytes error)
         node_keyspace(feed->front->node->ctx, feed->keyspace) == NULL) {
         return; /* It was dropped. */
     }
+    struct resp_session *resp = followed->subscriber->resp;
     if (error.size > 0) {
-        subscriber_disconnect(followed->subscriber, error);
+        char cause[256];
+        (void)snprintf(cause, sizeof cause, "%.*s", (int)error.size, (const char *)error.data);
+        resp_drop(resp, DROP_MISSED_NOTIFICATIONS, cause);
     } else if (feed->has_missed) {
-        subscriber_disconnect(followed->subscriber,
-                              bytes_of_text("BEHIND changes were forgotten before you read them; "
-                                            "subscribe again, or use Q.WATCH"));
+        resp_drop(resp, DROP_MISSED_NOTIFICATIONS, "a shard no longer remembers its changes");
     } else {
         publish_found(followed);
         go_on(followed);

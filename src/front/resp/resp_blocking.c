@@ -1,6 +1,7 @@
 #include "front/resp/resp_blocking.h"
 
 #include "db/blocking.h"
+#include "front/resp/reply_queue.h"
 #include "front/resp/resp_session.h"
 #include "node/router/blocking/unblock.h"
 
@@ -19,7 +20,7 @@ static void on_blocked(struct node_request *request)
     struct resp_session *resp = ((struct slot *)request->owner)->resp;
     resp->blocking.is_blocked = true;
     resp->session->front->blocked_clients++;
-    if (resp->session->is_finishing) {
+    if (resp->session->is_finishing || resp_is_dropped(resp)) {
         resp_blocking_stop_waiting(resp);
     }
 }
@@ -64,8 +65,8 @@ void resp_blocking_stop_waiting(struct resp_session *resp)
     if (!resp->blocking.is_blocked) {
         return;
     }
-    resp->is_closing = true;
-    if (resp->session->has_ended) {
+    reply_queue_close(resp);
+    if (resp->session->has_ended || resp_is_dropped(resp)) {
         (void)resp_blocking_time_out(resp);
     } else {
         (void)resp_blocking_refuse(
@@ -76,8 +77,11 @@ void resp_blocking_stop_waiting(struct resp_session *resp)
 
 bool resp_blocking_is_abandoned(const struct slot *slot, struct bytes reply)
 {
-    const struct session *session = slot->resp->session;
-    return session->has_ended && slot == slot->resp->blocking.slot && slot->resp->is_closing &&
-           session->listener->mode != LISTENER_CLUSTER && reply.size == 1 &&
-           reply.data[0] == REPLY_NIL_ARRAY;
+    const struct resp_session *resp = slot->resp;
+    if (slot != resp->blocking.slot || !resp->is_closing || reply.size != 1 ||
+        reply.data[0] != REPLY_NIL_ARRAY) {
+        return false;
+    }
+    return resp_is_dropped(resp) ||
+           (resp->session->has_ended && resp->session->listener->mode != LISTENER_CLUSTER);
 }

@@ -30,11 +30,12 @@ void resp_blocking_end(struct resp_session *resp);
 bool resp_blocking_refuse(struct resp_session *resp, const char *prefix, const char *text);
 /* Likewise, as if its time were up. */
 bool resp_blocking_time_out(struct resp_session *resp);
-/* The session is finishing: a command that waits, now or later, is ended, and the connection with
- * it. The commands behind it are not run, since it has no result. */
+/* The session is finishing or dropped: a command that waits, now or later, is ended, and the
+ * connection with it. The commands behind it are not run, since it has no result. */
 void resp_blocking_stop_waiting(struct resp_session *resp);
 /* A command whose client has closed its side ends as by its timeout. True if this is that reply and
- * is to be left out, as Redis does. Cluster listeners have always sent a reply. */
+ * is to be left out, as Redis does. Cluster listeners have always sent a reply. The cancelled
+ * command of a dropped connection gets none on any listener. */
 bool resp_blocking_is_abandoned(const struct slot *slot, struct bytes reply);
 
 #endif

@@ -211,7 +211,7 @@ static void print_redis_line(struct buf *out, const struct resp_session *resp, u
 {
     const struct session *session = resp->session;
     const size_t input = buf_size(&session->input);
-    const size_t output = buf_size(&session->output);
+    const size_t output = buf_size(session->output);
     buf_append_format(out, "laddr=%s fd=%d name=%s age=%" PRIu64 " idle=%" PRIu64 " ",
                       session->local, session->fd, client_name_text(&resp->name),
                       (now_ms - session->started_at_ms) / 1000,
@@ -224,8 +224,9 @@ static void print_redis_line(struct buf *out, const struct resp_session *resp, u
                       session->input.capacity - input, resp->args_capacity * sizeof *resp->args,
                       resp->transaction.bytes);
     buf_append_format(out, " rbs=%zu rbp=%zu obl=%zu oll=%zu omem=%zu tot-mem=%zu events=%s",
-                      session->output.capacity, session->output.capacity, output, resp->slot_count,
-                      resp->waiting_bytes, sizeof *session + sizeof *resp + session_memory(session),
+                      session->output->capacity, session->output->capacity, output,
+                      resp->slot_count, resp->waiting_bytes,
+                      sizeof *session + sizeof *resp + session_memory(session),
                       output > 0 ? "rw" : "r");
     const struct command *parent = resp->last_parent;
     buf_append_format(out, " cmd=%s%s%s user=%s redir=%" PRId64 " resp=%d ",
@@ -243,7 +244,7 @@ static void print_released_line(struct buf *out, const struct resp_session *resp
                       (now_ms - session->started_at_ms) / 1000);
     buf_append_format(out, "db=%u qbuf=%zu obl=%zu in-flight=%zu resp=%d ",
                       (unsigned)resp->keyspace_number, buf_size(&session->input),
-                      buf_size(&session->output), resp->in_flight, resp->protocol);
+                      buf_size(session->output), resp->in_flight, resp->protocol);
     buf_append_format(out, "user=%s cmd=%s ", client_user_name(resp),
                       last == NULL ? "NULL" : last->name);
     print_library(out, resp);

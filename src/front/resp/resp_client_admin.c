@@ -2,6 +2,7 @@
 
 #include "base/os/heap.h"
 #include "front/acl/directory.h"
+#include "front/resp/reply_queue.h"
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_pause.h"
 #include "front/resp/resp_publish.h"
@@ -240,11 +241,10 @@ static void visit(const struct order *order,
                 : resp_blocking_time_out(resp);
     } else if (client_id(resp) == order->caller) {
         outcome->count++;
-        resp->is_closing = true; /* It still gets this reply. */
+        reply_queue_close(resp); /* It still gets this reply. */
     } else {
         outcome->count++;
-        resp->session->is_killed = true;
-        session_wake(resp->session);
+        reply_queue_abort(resp);
     }
 }
 

@@ -1,6 +1,7 @@
 /* Commands about the connection itself. */
 #include "db/redis_version.h"
 #include "front/acl/resp_access.h"
+#include "front/resp/reply_queue.h"
 #include "front/resp/resp_client.h"
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_isolation.h"
@@ -33,7 +34,7 @@ void answer_echo(struct call *call)
 
 void answer_quit(struct call *call)
 {
-    call->resp->is_closing = true;
+    reply_queue_close(call->resp);
     print_ok(call);
 }
 

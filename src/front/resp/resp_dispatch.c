@@ -10,6 +10,7 @@
 #include "front/metrics.h"
 #include "front/pubsub/inbox.h"
 #include "front/request_level.h"
+#include "front/resp/reply_queue.h"
 #include "front/resp/resp_causal.h"
 #include "front/resp/resp_deferred.h"
 #include "front/resp/resp_handlers.h"
@@ -21,7 +22,6 @@
 #include "front/resp/resp_scripts.h"
 #include "front/resp/resp_select.h"
 #include "front/resp/resp_sentinel.h"
-#include "front/resp/resp_slots.h"
 #include "front/subcommand.h"
 #include "front/tracking/tracking.h"
 
@@ -32,19 +32,13 @@ static void call_up(struct fair_place *place)
     session_wake(LIST_ITEM(place, struct resp_session, place)->session);
 }
 
-static void slot_finish(struct slot *slot)
+static void end_large_write(struct slot *slot)
 {
-    struct resp_session *resp = slot->resp;
-    slot->is_done = true;
+    struct fair_share *share = &slot->resp->session->front->share;
     if (slot->write_size > 0) {
-        fair_share_end_write(&resp->session->front->share, slot->write_size);
+        fair_share_end_write(share, slot->write_size);
         slot->write_size = 0;
-        fair_share_call(&resp->session->front->share, call_up);
-    }
-    resp->waiting_bytes += buf_size(&slot->text);
-    Q_MARK_IF(FRONT_REPLY_EARLY, slot != slot_at(resp, 0));
-    if (slot == slot_at(resp, 0)) {
-        slots_flush(resp);
+        fair_share_call(share, call_up);
     }
 }
 
@@ -142,9 +136,7 @@ Q_FLATTEN static void on_reply(struct node_request *request, struct bytes reply)
         transaction_watched_reply(&resp->transaction, slot->asked, reply);
     }
     if (!slot->is_silent) {
-        /* The first in line has nobody to wait for: its reply skips the slot. */
-        const bool is_next = slot == slot_at(resp, 0) && slot->tracked == NULL;
-        struct buf *out = is_next ? &resp->session->output : &slot->text;
+        struct buf *out = slot_reply(slot);
         if (is_refused) {
             pipeline_note_outcome(&resp->session->pipeline, REPLY_OUTCOME_REFUSED);
             resp_print_error_format(out, "BUSY",
@@ -164,6 +156,7 @@ Q_FLATTEN static void on_reply(struct node_request *request, struct bytes reply)
     if (slot->tracked != NULL) {
         tracking_answered(slot, is_refused || is_error(reply));
     }
+    end_large_write(slot);
     slot_finish(slot);
     session_wake(resp->session);
 }
@@ -188,22 +181,10 @@ void dispatch_cancel_all(struct resp_session *resp)
 
 /* --- Answers of the front itself --- */
 
-/* Where the next reply in line is printed: the output, or a slot behind those still open. */
-static struct buf *answer_begin(struct resp_session *resp, struct slot **out_slot)
+/* By CLIENT REPLY, for the command that is being served. */
+static bool is_silent(const struct resp_session *resp)
 {
-    *out_slot = resp->slot_count > 0 ? slot_open(resp) : NULL;
-    return *out_slot != NULL ? &(*out_slot)->text : &resp->session->output;
-}
-
-/* `before` is the size of `out` when the answer began: a silent answer is taken back. */
-static void answer_end(struct resp_session *resp, struct slot *slot, struct buf *out, size_t before)
-{
-    if (resp->replies_off || resp->skip_this) {
-        buf_chop_to(out, before);
-    }
-    if (slot != NULL) {
-        slot_finish(slot);
-    }
+    return resp->replies_off || resp->skip_this;
 }
 
 static void halt_on_error(struct resp_session *resp, struct bytes printed)
@@ -214,17 +195,25 @@ static void halt_on_error(struct resp_session *resp, struct bytes printed)
     }
 }
 
-Q_NOINLINE void dispatch_answer(struct resp_session *resp,
-                                const struct command *command,
-                                struct bytes printed)
+/* Makes `printed` the reply of the command being served. `command` may be NULL. */
+Q_NOINLINE static void dispatch_answer(struct resp_session *resp,
+                                       const struct command *command,
+                                       struct bytes printed)
 {
     resp_count_printed(resp, command, 0, printed);
     halt_on_error(resp, printed);
-    struct slot *slot = NULL;
-    struct buf *out = answer_begin(resp, &slot);
-    const size_t before = buf_size(out);
-    buf_append(out, printed);
-    answer_end(resp, slot, out, before);
+    const struct immediate_reply reply = reply_queue_begin(resp);
+    buf_append(reply.out, printed);
+    reply_queue_end(resp, reply, is_silent(resp));
+}
+
+void dispatch_refuse_input(struct resp_session *resp, struct bytes printed)
+{
+    if (!resp->is_closing) {
+        resp->served++;
+        dispatch_answer(resp, NULL, printed);
+        reply_queue_close(resp);
+    }
 }
 
 /* --- Commands --- */
@@ -238,9 +227,8 @@ static bool is_only_listening(const struct call *call)
 
 Q_NOINLINE static void serve_here(struct call *call)
 {
-    struct slot *slot = NULL;
-    call->out = answer_begin(call->resp, &slot);
-    const size_t before = buf_size(call->out);
+    const struct immediate_reply reply = reply_queue_begin(call->resp);
+    call->out = reply.out;
     uint64_t began_us = 0;
     if (call->command == NULL) {
         call_print_unknown(call);
@@ -258,8 +246,8 @@ Q_NOINLINE static void serve_here(struct call *call)
     }
     const struct bytes all = buf_bytes(call->out);
     resp_count_printed(call->resp, call->command, began_us,
-                       bytes_of(all.data + before, all.size - before));
-    answer_end(call->resp, slot, call->out, call->is_push ? all.size : before);
+                       bytes_of(all.data + reply.start, all.size - reply.start));
+    reply_queue_end(call->resp, reply, is_silent(call->resp) && !call->is_push);
 }
 
 /* A command between MULTI and EXEC. */
@@ -349,7 +337,7 @@ static void submit(struct call *call, enum run run, struct resp_batch *batch)
         resp->deferred =
             deferred_new(slot, buf_bytes(&resp->transaction.deferred), slot->adapter_count);
     }
-    slot->is_silent = resp->replies_off || resp->skip_this;
+    slot->is_silent = is_silent(resp);
     slot->wants_meta = call->wants_meta;
     slow_command_note(&slot->what, call);
     node_request_init(&slot->node_request, &call->request);
@@ -415,7 +403,7 @@ void resp_task_ended(struct resp_task *task, struct bytes printed)
         halt_on_error(resp, printed);
     }
     if (!slot->is_silent) {
-        buf_append(&slot->text, printed);
+        buf_append(slot_reply(slot), printed);
     }
     slot_finish(slot);
     session_wake(resp->session);
@@ -450,7 +438,7 @@ Q_NOINLINE static void serve_by_task(struct call *call)
         return;
     }
     struct slot *slot = slot_open(resp);
-    slot->is_silent = resp->replies_off || resp->skip_this;
+    slot->is_silent = is_silent(resp);
     slot->task = task;
     task->slot = slot;
     slot->command = call->command;
@@ -469,7 +457,13 @@ Q_NOINLINE static void serve_by_task(struct call *call)
 
 static bool is_late(const struct call *call)
 {
-    return call->command != NULL && (call_row(call)->flags & COMMAND_LATE) != 0;
+    if (call->command == NULL) {
+        return false;
+    }
+    /* A push in HELLO's new protocol must not arrive before the replies in the old one. */
+    return (call_row(call)->flags & COMMAND_LATE) != 0 ||
+           (call->command->id == CMD_HELLO &&
+            (subscriptions_are_there(call->resp) || call->resp->tracker != NULL));
 }
 
 /* Call it before access is checked: an entry of ACL LOG describes the client. */
@@ -625,7 +619,7 @@ static bool dispatch_new(struct resp_session *resp, struct resp_batch *batch)
         return false;
     }
     resp->place.is_reader |=
-        resp->place.has_large && resp->in_flight == 0 && buf_size(&resp->session->output) == 0;
+        resp->place.has_large && resp->in_flight == 0 && buf_size(resp->session->output) == 0;
     if (by_node && access == ACCESS_GRANTED && !has_its_turn(call, run)) {
         return false;
     }

@@ -20,10 +20,8 @@ void dispatch_begin_batch(const struct resp_session *resp, struct resp_batch *ou
 /* Serves the command in resp->args, and replaces the batch if the command ends it. False when the
  * command has to wait. */
 bool dispatch_command(struct resp_session *resp, struct resp_batch *batch);
-/* What was printed elsewhere becomes the next reply. `command` may be NULL. */
-void dispatch_answer(struct resp_session *resp,
-                     const struct command *command,
-                     struct bytes printed);
+/* Answers the next command, which cannot be read, with that error, and closes the connection. */
+void dispatch_refuse_input(struct resp_session *resp, struct bytes printed);
 /* The session has served what it can: passes its turn on to a connection that waits. */
 void dispatch_end_input(struct resp_session *resp);
 /* Cancels what is in flight, before the session is freed. */

@@ -108,7 +108,8 @@ static void info_clients(struct buf *out, const struct report *report)
         watchers += watched > 0 ? 1 : 0;
         watches += watched;
         input_max = session->input.capacity > input_max ? session->input.capacity : input_max;
-        output_max = session->output.capacity > output_max ? session->output.capacity : output_max;
+        output_max =
+            session->output->capacity > output_max ? session->output->capacity : output_max;
     }
     buf_append_format(out,
                       "pubsub_clients:%zu\r\nclient_recent_max_input_buffer:%zu\r\n"

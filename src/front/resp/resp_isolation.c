@@ -3,6 +3,7 @@
 #include "base/inline.h"
 #include "front/pubsub/channels.h"
 #include "front/request_level.h"
+#include "front/resp/reply_queue.h"
 #include "front/resp/resp_session.h"
 
 #define CAUSE "this node cannot reach a majority; "
@@ -52,15 +53,16 @@ Q_NOINLINE bool isolation_refuses(struct call *call)
         return false;
     }
     resp_print_error_format(call->out, "CLUSTERDOWN", CAUSE "nothing was done");
-    resp->is_closing = true;
+    reply_queue_close(resp);
     return true;
 }
 
 void isolation_note_reply(struct resp_session *resp, struct bytes printed)
 {
-    if (bytes_starts_with(printed, "-CLUSTERDOWN ") ||
-        bytes_starts_with(printed, "-OUTCOMEUNKNOWN ")) {
-        resp->is_closing |= is_standalone(resp) && isolation_affects(resp);
+    if ((bytes_starts_with(printed, "-CLUSTERDOWN ") ||
+         bytes_starts_with(printed, "-OUTCOMEUNKNOWN ")) &&
+        is_standalone(resp) && isolation_affects(resp)) {
+        reply_queue_close(resp);
     }
 }
 
@@ -89,13 +91,13 @@ static void give_up(struct slot *slot)
 static void end_waits(struct resp_session *resp)
 {
     if (resp->blocking.slot != NULL && waits_in_vain(resp->blocking.slot)) {
-        resp->is_closing = true;
+        reply_queue_close(resp);
         (void)resp_blocking_refuse(resp, "CLUSTERDOWN", CAUSE "nothing was done");
     }
     /* The newest first: it must not be started when the one before it ends. */
     for (size_t i = resp->slot_count; i > 0; i--) {
         if (i <= resp->slot_count && waits_in_vain(slot_at(resp, i - 1))) {
-            resp->is_closing = true;
+            reply_queue_close(resp);
             give_up(slot_at(resp, i - 1));
         }
     }
@@ -113,8 +115,7 @@ void isolation_end_waits(struct front *front, bool is_new)
         /* Keyspace notifications are not lost: they go on when the node has caught up. */
         if (is_new && resp->subscriber != NULL && resp->subscriber->notifier == NULL &&
             isolation_affects(resp)) {
-            resp->is_closing = true;
-            session_wake(resp->session);
+            resp_drop(resp, DROP_ISOLATED, "this node cannot reach a majority");
         }
     }
 }

@@ -4,6 +4,7 @@
 #include "front/acl/directory.h"
 #include "front/metrics.h"
 #include "front/pubsub/channels.h"
+#include "front/resp/reply_queue.h"
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_session.h"
 
@@ -109,10 +110,8 @@ Q_NOINLINE static void send_lines(const struct resp_session *resp,
     for (struct list *at = front->monitors.next; at != &front->monitors; at = at->next) {
         struct resp_session *monitor = LIST_ITEM(at, struct resp_session, monitor_link);
         /* Its own commands would look like their replies. */
-        if (monitor != resp && session_has_keyspace(monitor->session, keyspace) &&
-            push_is_possible(monitor)) {
-            buf_append(&monitor->session->output, lines);
-            session_wake(monitor->session);
+        if (monitor != resp && session_has_keyspace(monitor->session, keyspace)) {
+            reply_queue_push_lines(monitor, lines);
         }
     }
 }

@@ -91,6 +91,13 @@ void resp_print_text(struct buf *out, const char *value)
     resp_print_bulk(out, bytes_of_text(value));
 }
 
+void resp_print_push(struct buf *out, int protocol, size_t count)
+{
+    const uint8_t head[] = {protocol == RESP3 ? '>' : '*', (uint8_t)('0' + count), '\r', '\n'};
+    Q_CHECK(count < 10);
+    buf_append(out, bytes_of(head, sizeof head));
+}
+
 void resp_print_array(struct buf *out, size_t count)
 {
     print_count(out, '*', (int64_t)count);

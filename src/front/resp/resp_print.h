@@ -23,6 +23,8 @@ void resp_print_integer(struct buf *out, int64_t value);
 void resp_print_bulk(struct buf *out, struct bytes value);
 void resp_print_text(struct buf *out, const char *value); /* A bulk of a C string. */
 void resp_print_array(struct buf *out, size_t count);
+/* The head of a push with at most 9 elements; an array in RESP2. */
+void resp_print_push(struct buf *out, int protocol, size_t count);
 
 /* These differ between the protocols. */
 void resp_print_nil(struct buf *out, int protocol);

@@ -7,13 +7,13 @@
 #include "base/os/heap.h"
 #include "front/pubsub/inbox.h"
 #include "front/receiver.h"
+#include "front/resp/reply_queue.h"
 #include "front/resp/resp_deferred.h"
 #include "front/resp/resp_dispatch.h"
 #include "front/resp/resp_observe.h"
 #include "front/resp/resp_pause.h"
 #include "front/resp/resp_scripts.h"
 #include "front/resp/resp_select.h"
-#include "front/resp/resp_slots.h"
 #include "front/resp/swap_gate.h"
 #include "front/tracking/tracking.h"
 
@@ -34,6 +34,7 @@ struct resp_session *resp_session_new(struct session *session)
     resp->replies[RUN_READS].size = SESSION_OUTPUT_MAX / FIRST_READS;
     resp->replies[RUN_WRITES].size = SESSION_OUTPUT_MAX / FIRST_WRITES;
     resp->replies[RUN_WATCHES].size = SESSION_OUTPUT_MAX / FIRST_WRITES;
+    reply_queue_init(resp);
     client_register(resp);
     front_receive_broadcasts(session->front);
     return resp;
@@ -88,7 +89,6 @@ void resp_session_free(struct resp_session *resp)
     }
     tracking_end(resp);
     dispatch_cancel_all(resp);
-    slots_free(resp);
     resp_scripts_release(resp);
     deferred_free(resp->deferred);
     heap_free(resp->args);
@@ -101,6 +101,8 @@ void resp_session_free(struct resp_session *resp)
     pause_release(resp);
     inbox_release(resp);
     client_unregister(resp);
+    resp_drop_release(resp);
+    reply_queue_deinit(resp);
     heap_free(resp);
 }
 
@@ -122,8 +124,7 @@ Q_NOINLINE static void refuse_input(struct resp_session *resp)
     Q_MARK(FRONT_PROTOCOL_ERROR);
     buf_clear(&resp->scratch);
     resp_print_error(&resp->scratch, bytes_of_text(resp->parser.error));
-    dispatch_answer(resp, NULL, buf_bytes(&resp->scratch));
-    resp->is_closing = true;
+    dispatch_refuse_input(resp, buf_bytes(&resp->scratch));
 }
 
 /* Cuts the next command off the input into resp->args. False when there is none (yet). */
@@ -178,7 +179,7 @@ static bool has_room(const struct resp_session *resp, size_t output_limit)
                             : resp->replies[resp->run].size;
     const size_t expected = resp->in_flight * each;
     const bool fits =
-        buf_size(&resp->session->output) + resp->waiting_bytes + expected < output_limit;
+        buf_size(resp->session->output) + resp->waiting_bytes + expected < output_limit;
     Q_MARK_IF(FRONT_OUTPUT_FULL, !fits && buf_size(&resp->session->input) > 0);
     return !resp->is_closing && resp->deferred == NULL && resp->slot_count < SESSION_PIPELINE_MAX &&
            resp->in_flight < fair_share_commands(&resp->session->front->share) && fits;
@@ -205,7 +206,9 @@ void resp_session_process(struct resp_session *resp)
     if (resp->max_idle_ms != 0) {
         const struct env *env = resp->session->front->env;
         const uint64_t now_ms = env->monotonic_ms(env->context);
-        resp->is_closing |= now_ms - resp->processed_at_ms > resp->max_idle_ms;
+        if (now_ms - resp->processed_at_ms > resp->max_idle_ms) {
+            reply_queue_close(resp);
+        }
         resp->processed_at_ms = now_ms;
     }
     swap_gate_follow_map(resp->session->front);

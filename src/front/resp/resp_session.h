@@ -52,6 +52,7 @@ struct slot {
     struct node_request node_request;
     struct resp_task *task; /* Instead of it; NULL = none. */
     struct buf text;        /* Owned. The printed reply, while slots before it are open. */
+    struct buf pushes;      /* Owned. Pushes that follow the reply. */
     bool is_done;
     bool is_silent; /* CLIENT REPLY: print nothing. */
     int protocol;   /* As it was when the command came. */
@@ -80,7 +81,7 @@ struct resp_session {
     bool replies_off; /* CLIENT REPLY OFF. */
     bool skip_next;   /* CLIENT REPLY SKIP came: the next command is silent. */
     bool skip_this;
-    bool is_closing;       /* QUIT or a protocol error: no command after it is read. */
+    bool is_closing;       /* Set by reply_queue_close. */
     bool is_held;          /* The command in args waits for the run before it. */
     bool is_paused;        /* ... or for the end of CLIENT PAUSE. */
     bool has_queued_write; /* In the open transaction. */
@@ -120,6 +121,7 @@ struct resp_session {
     uint64_t served;         /* Commands since the session began. */
 
     /* Owned. */
+    struct reply_queue *queue;
     struct slot **slots; /* A ring; entries behind the used ones keep their slots for reuse. */
     size_t slot_capacity;
     size_t slots_made; /* Of them, those that have memory. */
@@ -135,6 +137,7 @@ struct resp_session {
     struct tracker *tracker;       /* NULL = CLIENT TRACKING is off. */
     struct list monitor_link;      /* In front->monitors; zero = it is not. */
     struct resp_blocking blocking;
+    struct drop drop;
     struct written written; /* For WAIT. */
 };
 

@@ -1,5 +1,5 @@
-/* These commands wait for all earlier ones of their connection, and write their confirmations
- * straight to its output. So no message overtakes its confirmation, and CLIENT REPLY OFF does not
+/* These commands wait for all earlier ones of their connection, so their confirmations
+ * are sent at once. Hence no message overtakes its confirmation, and CLIENT REPLY OFF does not
  * hide them, as in Redis. */
 #include "front/resp/resp_subscribe.h"
 
@@ -47,9 +47,9 @@ size_t subscriptions_memory(const struct resp_session *resp)
 
 static void print_head(struct call *call, const struct bytes *name)
 {
-    Q_CHECK(call->out == &call->resp->session->output);
+    Q_CHECK(call->resp->slot_count == 0);
     call->is_push = true;
-    push_print_head(call->out, call->protocol, 3);
+    resp_print_push(call->out, call->protocol, 3);
     resp_print_text(call->out, call->command->name);
     if (name != NULL) {
         resp_print_bulk(call->out, *name);

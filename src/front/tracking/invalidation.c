@@ -1,6 +1,6 @@
 /* Sends invalidations: to the tracking connection, or to the one that it redirects to, which may be
  * another node's (docs/formats/peer-messages.md). */
-#include "front/pubsub/channels.h"
+#include "front/resp/reply_queue.h"
 #include "front/tracking/private.h"
 
 #define CHANNEL "__redis__:invalidate"
@@ -38,39 +38,37 @@ static void print_keys(struct buf *out, int protocol, size_t count, struct bytes
     }
 }
 
-/* In RESP2 only a subscriber can take a message that it has not asked for. */
 static void push(struct resp_session *resp, size_t count, struct bytes keys, struct slot *cause)
 {
-    if ((resp->protocol == RESP2 && !subscriptions_are_there(resp)) || !push_is_possible(resp)) {
-        return;
-    }
-    /* As in Redis, the reply to a write comes before the invalidations that it causes. */
-    struct slot *write = resp->tracker != NULL ? resp->tracker->last_write : NULL;
-    struct buf *out = write != NULL ? &write->text : &resp->session->output;
-    if (cause != NULL && cause->resp == resp && !cause->is_done) {
-        write = cause;
-        out = &cause->tracked->pushes;
-    }
-    const size_t before = buf_size(out);
-    push_print_head(out, resp->protocol, resp->protocol == RESP2 ? 3 : 2);
+    struct buf printed = {0};
+    print_keys(&printed, resp->protocol, count, keys);
+    struct push frame = {.words = {bytes_of_text("invalidate")}, .word_count = 1};
     if (resp->protocol == RESP2) {
-        resp_print_text(out, "message");
+        frame = (struct push){.words = {bytes_of_text("message"), bytes_of_text(CHANNEL)},
+                              .word_count = 2};
     }
-    resp_print_text(out, resp->protocol == RESP2 ? CHANNEL : "invalidate");
-    print_keys(out, resp->protocol, count, keys);
-    resp->waiting_bytes += write != NULL && write->is_done ? buf_size(out) - before : 0;
-    session_wake(resp->session);
+    frame.last = buf_bytes(&printed);
+    /* As in Redis, the reply to a write comes before the invalidations that it causes. */
+    if (cause != NULL && cause->resp == resp && !cause->is_done) {
+        frame.after = cause;
+    } else if (resp->tracker != NULL) {
+        frame.after = resp->tracker->last_write;
+    }
+    (void)reply_queue_push(resp, &frame); /* Skipped if closing, or unsubscribed in RESP2. */
+    buf_deinit(&printed);
 }
 
 static void report_broken_redirect(struct tracker *tracker)
 {
-    struct resp_session *resp = tracker->resp;
     tracker->is_redirect_broken = true;
-    if (resp->protocol == RESP3 && push_is_possible(resp)) {
-        push_print_head(&resp->session->output, RESP3, 2);
-        resp_print_text(&resp->session->output, "tracking-redir-broken");
-        resp_print_integer(&resp->session->output, (int64_t)tracker->redirect);
-        session_wake(resp->session);
+    if (tracker->resp->protocol == RESP3) {
+        struct buf id = {0};
+        resp_print_integer(&id, (int64_t)tracker->redirect);
+        const struct push frame = {.words = {bytes_of_text("tracking-redir-broken")},
+                                   .word_count = 1,
+                                   .last = buf_bytes(&id)};
+        (void)reply_queue_push(tracker->resp, &frame); /* It fails only on a closing connection. */
+        buf_deinit(&id);
     }
 }
 
@@ -131,8 +129,8 @@ static void retry_with_flush(struct tracker *tracker, uint64_t now_ms)
     relay->retry_at_ms = now_ms + RELAY_RETRY_MS;
     relay_add(tracker, &(struct key_list){.is_all = true});
     if (now_ms >= relay->failing_since_ms + TRACKING_SILENCE_MS) {
-        tracker->resp->is_closing = true;
-        session_wake(tracker->resp->session);
+        resp_drop(tracker->resp, DROP_MISSED_INVALIDATIONS,
+                  "the node of its REDIRECT connection does not answer");
     }
 }
 

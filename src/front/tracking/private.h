@@ -54,7 +54,6 @@ struct tracked_request {
     struct list link;  /* In followed->writes while the reply is held; else empty. */
     uint64_t pass;     /* That it is held for. */
     struct buf stamps; /* Owned; of a write across shards: pairs of shard u32 and version u64. */
-    struct buf pushes; /* Owned: invalidations by this write that came before its reply. */
     bool writes;
     bool is_error;
     bool is_cacheable;

@@ -2,7 +2,7 @@
 
 #include "base/hash.h"
 #include "base/os/heap.h"
-#include "front/resp/resp_slots.h"
+#include "front/resp/reply_queue.h"
 #include "front/tracking/private.h"
 
 #define CHECK_EVERY_MS 100
@@ -168,7 +168,6 @@ void tracking_answered(struct slot *slot, bool is_error)
     struct tracking *tracking = tracking_of(resp->tracker);
     struct followed *followed = followed_find(tracking, slot->node_request.request.keyspace);
     request->is_error = is_error;
-    buf_append(&slot->text, buf_bytes(&request->pushes));
     if (!request->writes || is_error || followed == NULL || followed->is_lost) {
         return;
     }
@@ -200,7 +199,7 @@ void tracked_request_release(struct tracked_request *request)
 {
     struct resp_session *resp = request->slot->resp;
     stop_holding(request);
-    slots_flush(resp);
+    reply_queue_flush(resp);
     session_wake(resp->session);
 }
 
@@ -213,7 +212,6 @@ static void end_request(struct slot *slot, uint64_t version)
     stop_holding(request);
     end_reads(request, version);
     buf_deinit(&request->stamps);
-    buf_deinit(&request->pushes);
     heap_free(request);
     slot->tracked = NULL;
 }
@@ -248,7 +246,7 @@ void tracking_end(struct resp_session *resp)
     list_remove(&tracker->link);
     heap_free(tracker);
     resp->tracker = NULL;
-    slots_flush(resp); /* Replies that were held. */
+    reply_queue_flush(resp); /* Replies that were held. */
 }
 
 void tracker_flush(struct tracker *tracker, struct slot *cause)

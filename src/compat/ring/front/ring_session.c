@@ -32,6 +32,7 @@ void ring_session_free(struct ring_session *ring)
     buf_deinit(&ring->message);
     buf_deinit(&ring->record);
     buf_deinit(&ring->keys);
+    buf_deinit(&ring->output);
     heap_free(ring);
 }
 
@@ -221,7 +222,7 @@ void ring_ask(struct ring_session *ring,
 
 void ring_reply(struct ring_session *ring, const struct thrift_reply *reply)
 {
-    struct buf *output = &ring->session->output;
+    struct buf *output = &ring->output;
     const size_t size = thrift_size_max(&reply->kv, reply->text);
     struct writer w = writer_of(buf_reserve(output, size), size);
     thrift_write_reply(&w, &ring->call, reply);
@@ -237,7 +238,7 @@ void ring_reply(struct ring_session *ring, const struct thrift_reply *reply)
 bool ring_session_is_full(const struct ring_session *ring)
 {
     return ring->is_closing || ring->is_waiting ||
-           buf_size(&ring->session->output) >= session_output_limit(ring->session);
+           buf_size(&ring->output) >= session_output_limit(ring->session);
 }
 
 /* The input may move while the node has the call, so the call moves out of it. */

@@ -21,6 +21,7 @@ typedef void (*ring_then_fn)(struct ring_session *ring, bool has_failed);
 
 struct ring_session {
     struct session *session; /* Borrowed. */
+    struct buf output;       /* Not sent yet. */
     struct buf message;      /* The call being served, ... */
     struct thrift_call call; /* ... whose slices are in it. */
     struct node_request node_request;

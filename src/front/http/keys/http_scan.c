@@ -282,7 +282,7 @@ static void on_reply(struct node_request *ask, struct bytes reply);
 
 static bool has_room(const struct scan *scan)
 {
-    return buf_size(&scan->http->session->output) < SESSION_OUTPUT_MAX;
+    return buf_size(&scan->http->output) < SESSION_OUTPUT_MAX;
 }
 
 /* How many keys the node is to look at. That is the number wanted only while every key is expected

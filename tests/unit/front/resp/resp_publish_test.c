@@ -2,6 +2,7 @@
 #include "db/publication.h"
 #include "front/metrics.h"
 #include "front/pubsub/channels.h"
+#include "front/resp/reply_queue.h"
 #include "unit/front/fake_node.h"
 
 #include <stdio.h>
@@ -174,8 +175,12 @@ TEST(a_subscriber_that_does_not_read_is_closed_and_no_longer_counted)
     struct bench *bench = open_bench();
     struct session *other = bench_session(bench, SESSION_RESP);
     EXPECT(mentions(other, "subscribe a", ":1"));
-    (void)buf_reserve(session_output(other), PUSH_OUTPUT_MAX);
-    buf_added(session_output(other), PUSH_OUTPUT_MAX);
+    const size_t size = PUSH_OUTPUT_MAX - 50; /* With its frame, just below the limit. */
+    uint8_t *message = heap_alloc(size);
+    const struct publication large = {.channel = bytes_of_text("a"),
+                                      .message = bytes_of(message, size)};
+    EXPECT(channels_deliver(&bench->front, &large) == 1);
+    heap_free(message);
     EXPECT(says(bench->session, "publish a x\npublish a y", ":1 :0"));
     EXPECT(session_wants_close(other) && session_memory(other) < 4096);
     session_free(other);

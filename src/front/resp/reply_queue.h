@@ -1,0 +1,72 @@
+/* The reply queue: the only writer of a RESP connection's output
+ * (docs/decisions/0143-reply-queue.md).
+ *
+ * Clients match replies to commands by counting, so one extra or missing frame gives every later
+ * command the wrong reply. The queue therefore accepts only:
+ *   - a reply, in the place of its command. Each command takes exactly one place, which is checked;
+ *   - a push, which the queue frames so that a client cannot take it for a reply;
+ *   - a close, which writes nothing.
+ */
+#ifndef Q_FRONT_RESP_REPLY_QUEUE_H
+#define Q_FRONT_RESP_REPLY_QUEUE_H
+
+#include "front/resp/resp_session.h"
+
+/* Unread output past which a connection is dropped instead of getting another push. */
+#define PUSH_OUTPUT_MAX ((size_t)32 * 1024 * 1024)
+
+void reply_queue_init(struct resp_session *resp);
+/* No command may be in flight. */
+void reply_queue_deinit(struct resp_session *resp);
+/* Only for session_output: the transport trims what it has sent. */
+struct buf *reply_queue_output(struct resp_session *resp);
+
+/* ---- replies that come later ---- */
+
+/* Reserves the place of the command that is being served. */
+struct slot *slot_open(struct resp_session *resp);
+/* Where to print the slot's reply. Call slot_finish next. */
+struct buf *slot_reply(struct slot *slot);
+/* The slot's reply is complete. It is sent once all earlier replies are. */
+void slot_finish(struct slot *slot);
+/* Sends the complete replies that client tracking was holding back. */
+void reply_queue_flush(struct resp_session *resp);
+
+/* ---- immediate replies ---- */
+
+struct immediate_reply {
+    struct buf *out;   /* Where to print it. */
+    size_t start;      /* The size of `out` before it. */
+    struct slot *slot; /* NULL if no earlier reply is pending. */
+};
+
+/* Takes the place of the command that is being served. */
+struct immediate_reply reply_queue_begin(struct resp_session *resp);
+/* With `is_silent` (CLIENT REPLY), what was printed is discarded. */
+void reply_queue_end(struct resp_session *resp, struct immediate_reply reply, bool is_silent);
+
+/* ---- pushes ---- */
+
+struct push {
+    struct bytes words[4]; /* The kind of push, and further bulk strings. */
+    size_t word_count;
+    struct bytes last;  /* One more element, already printed; empty = none. */
+    struct slot *after; /* The push follows this slot's reply; NULL = it is sent at once. */
+};
+
+/* False if the connection is closing. One with too much unread output is dropped by this call. */
+bool reply_queue_takes_push(struct resp_session *resp);
+/* False if it was not queued: as above, or because a RESP2 connection has no subscription. */
+bool reply_queue_push(struct resp_session *resp, const struct push *push);
+/* Status lines for a connection in MONITOR. */
+void reply_queue_push_lines(struct resp_session *resp, struct bytes lines);
+
+/* ---- closing ---- */
+
+/* No further command starts and no push is taken. The connection closes after its last reply.
+ * resp_drop.h also bounds the wait for that. */
+void reply_queue_close(struct resp_session *resp);
+/* Likewise, but it closes after the replies that are complete, without waiting for others. */
+void reply_queue_abort(struct resp_session *resp);
+
+#endif
