@@ -83,6 +83,21 @@ def rows():
     equal((manager.write("a/b c?é", 1), manager.read("a/b%20c%3F%C3%A9")), (200, 1))
 
 
+@case("an update replaces an existing value, and creates no key")
+def update():
+    body = {"key": "changing", "value": {"n": 2}}
+    equal(manager.ask("PUT", "/update", body),
+          (404, {"error": "Key not found", "message": "Key does not exist"}))
+    equal(manager.write("changing", 1), 200)
+    equal([manager.status("PUT", "/update", body, {}),
+           manager.status("PUT", "/update", {"key": "changing"}),
+           manager.status("PUT", "/update", body | {"value": "x" * (2 << 20)}),
+           manager.read("changing")], [403, 400, 413, 1])
+    equal(manager.ask("PUT", "/update", body),
+          (200, {"status": "success", "message": "Key changing updated successfully"}))
+    equal((manager.write("changing", 3), manager.read("changing")), (409, {"n": 2}))
+
+
 @case("bad input is refused in the words of old, and changes nothing")
 def bad_input():
     required = 400, {"error": "Invalid input", "message": "Key and value are required"}
@@ -226,6 +241,7 @@ def total_failure():
     equal(manager.alive(), [])
     equal(manager.read("away0"), 404)
     equal(manager.write("lost", 1), 503)
+    equal(manager.status("PUT", "/update", {"key": "away0", "value": 1}), 503)
     equal(manager.status("DELETE", "/delete/away0"), 503)
     equal(manager.status("GET", "/nodes_for_key/away0"), 503)
     manager.recover(1)
@@ -268,6 +284,25 @@ def shell():
     code, out, _ = run([QUORATE, "shell", "--profile", "replicas",
                         f"127.0.0.1:{manager.port}", "--token", "x"], stdin=b"nodes\n")
     equal((code, out), (1, "error: Invalid API token\n"))
+
+
+@case("the menu updates a key, and demonstrates failure and recovery without leaving a trace")
+def demonstration():
+    def menu(*lines):
+        return run([QUORATE, "shell", "--profile", "replicas", f"127.0.0.1:{manager.port}"], 120,
+                   stdin="\n".join(lines).encode())[:2]
+
+    equal(menu("write edited 1", "10", "edited", "two words", "9", "delete edited")[0], 0)
+    equal(manager.read("edited"), "two words")
+    code, out = menu("demo")
+    story = re.search(r"Key (\S+) written.*replica (\d)\n.*node \2: dead.*before the failure\n"
+                      r"Read from replica (?!\2).*Node \2 recovered\nupdated during", out, re.S)
+    expect(code == 0 and story, out)
+    equal((manager.alive(), manager.read(story[1])), ([0, 1, 2], 404))
+    code, out = menu("fail 2", "11")
+    expect(code == 1 and "all alive" in out, out)
+    equal(manager.alive(), [0, 1])
+    manager.recover(2)
 
 
 @case("kill -9 of the whole thing leaves no process, and a restart keeps keys and strategy")

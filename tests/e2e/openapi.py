@@ -1,6 +1,7 @@
 """Holds answers of an HTTP interface against its OpenAPI file, and remembers which were seen."""
 import json
 import re
+from urllib.parse import unquote
 
 from harness import ROOT, equal, expect
 
@@ -27,7 +28,7 @@ class Api:
             return part
         found = self.document
         for word in part["$ref"].removeprefix("#/").split("/"):
-            found = found[word]
+            found = found[unquote(word).replace("~1", "/")]
         return found
 
     def _find(self, method, path):

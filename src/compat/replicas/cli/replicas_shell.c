@@ -1,6 +1,7 @@
 #include "compat/replicas/cli/replicas_shell.h"
 
 #include "base/os/buf.h"
+#include "base/os/clock.h"
 #include "base/os/heap.h"
 #include "cli/terminal.h"
 #include "cli/text_file.h"
@@ -9,6 +10,10 @@
 
 #define WORDS_MAX 3
 #define LINE_SIZE 65536 /* Of a value that somebody types or pastes. */
+
+#define NUMBER_SIZE       24
+#define DEMO_FIRST_VALUE  "written before the failure"
+#define DEMO_SECOND_VALUE "updated during the failure"
 
 struct shell {
     const struct replicas_client *client;
@@ -114,14 +119,24 @@ static enum cli_exit set_strategy(struct shell *shell, char *const *words)
     return ask(shell, "POST", "/set_replication_strategy", "", body);
 }
 
-static enum cli_exit write_key(struct shell *shell, char *const *words)
+static json_t *get_key_and_value(struct shell *shell, char *const *words)
 {
     json_t *body = json_object();
     const char *key = get(shell, words[0], "key");
     (void)json_object_set_new(body, "key", json_string(key));
     const char *value = key != NULL ? get(shell, words[1], "value") : NULL;
     (void)json_object_set_new(body, "value", json_string(value));
-    return ask(shell, "POST", "/write", "", body);
+    return body;
+}
+
+static enum cli_exit write_key(struct shell *shell, char *const *words)
+{
+    return ask(shell, "POST", "/write", "", get_key_and_value(shell, words));
+}
+
+static enum cli_exit update_key(struct shell *shell, char *const *words)
+{
+    return ask(shell, "PUT", "/update", "", get_key_and_value(shell, words));
 }
 
 static enum cli_exit read_key(struct shell *shell, char *const *words)
@@ -160,7 +175,7 @@ static enum cli_exit recover_all(struct shell *shell, char *const *words)
     }
     enum cli_exit result = CLI_OK;
     for (size_t i = 0; i < json_array_size(nodes); i++) {
-        char number[24];
+        char number[NUMBER_SIZE];
         (void)snprintf(number, sizeof number, "%zu", i);
         if (ask(shell, "POST", "/recover/", number, NULL) != CLI_OK) {
             result = CLI_ERROR;
@@ -179,6 +194,86 @@ static enum cli_exit recover_node(struct shell *shell, char *const *words)
     return node != NULL ? ask(shell, "POST", "/recover/", node, NULL) : CLI_USAGE;
 }
 
+/* The demonstration fails a node, which must not be the last replica of anybody's keys. */
+static bool can_spare_a_node(const struct shell *shell)
+{
+    json_t *answer = NULL;
+    const int status =
+        replicas_call(shell->client, "GET", "/nodes", bytes_of_text(""), NULL, &answer);
+    const json_t *nodes = json_object_get(answer, "nodes");
+    bool can_spare = json_array_size(nodes) > 1;
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        const char *state = json_string_value(json_object_get(json_array_get(nodes, i), "status"));
+        can_spare = can_spare && state != NULL && strcmp(state, "alive") == 0;
+    }
+    if (tell(shell, status, answer) == CLI_OK && !can_spare) {
+        (void)fputs("error: the demonstration needs two or more nodes, all alive\n", shell->out);
+    }
+    return can_spare;
+}
+
+static void announce(const struct shell *shell, const char *step)
+{
+    (void)fprintf(shell->out, "\n# %s\n", step);
+    (void)fflush(shell->out);
+}
+
+/* Reads a key, and checks its value. `out_node` gets the replica that answered; it may be NULL. */
+static bool read_back(const struct shell *shell,
+                      const char *key,
+                      const char *expected,
+                      char out_node[NUMBER_SIZE])
+{
+    json_t *answer = NULL;
+    const int status =
+        replicas_call(shell->client, "GET", "/read/", bytes_of_text(key), NULL, &answer);
+    const char *value = json_string_value(json_object_get(answer, "value"));
+    const char *last_word = strrchr(replicas_message(answer), ' ');
+    const bool matches = value != NULL && strcmp(value, expected) == 0 && last_word != NULL;
+    if (matches && out_node != NULL) {
+        (void)snprintf(out_node, NUMBER_SIZE, "%s", last_word + 1);
+    }
+    if (tell(shell, status, answer) == CLI_OK && !matches) {
+        (void)fprintf(shell->out, "error: the value should be '%s'\n", expected);
+    }
+    return matches;
+}
+
+/* Recovers the node even if an earlier step fails. */
+static bool demonstrate_outage(struct shell *shell, char *key, char *node)
+{
+    char value[] = DEMO_SECOND_VALUE;
+    announce(shell, "Fail the replica that answered. Another one serves the key.");
+    bool works = fail_node(shell, &node) == CLI_OK && show_nodes(shell, NULL) == CLI_OK &&
+                 read_back(shell, key, DEMO_FIRST_VALUE, NULL);
+    if (works) {
+        announce(shell, "Update the key while that node is down.");
+        works = update_key(shell, (char *[]){key, value}) == CLI_OK;
+    }
+    announce(shell, "Recover the node. It receives the writes that it missed.");
+    return recover_node(shell, &node) == CLI_OK && works && read_back(shell, key, value, NULL);
+}
+
+static enum cli_exit demonstrate(struct shell *shell, char *const *words)
+{
+    (void)words;
+    char key[32];
+    char value[] = DEMO_FIRST_VALUE;
+    char node[NUMBER_SIZE];
+    if (!can_spare_a_node(shell)) {
+        return CLI_ERROR;
+    }
+    (void)snprintf(key, sizeof key, "demo-%llu", (unsigned long long)clock_wall_ms());
+    announce(shell, "Write a new key, and read it.");
+    if (write_key(shell, (char *[]){key, value}) != CLI_OK) {
+        return CLI_ERROR;
+    }
+    const bool works = read_back(shell, key, value, node) && demonstrate_outage(shell, key, node);
+    announce(shell, "Delete the key.");
+    return delete_key(shell, (char *[]){key}) == CLI_OK && works ? CLI_OK : CLI_ERROR;
+}
+
+/* Scripts choose commands by number, so new ones go at the end. */
 static const struct {
     const char *name;
     const char *operands;
@@ -193,6 +288,8 @@ static const struct {
     {"nodes", "", show_nodes},
     {"recover all", "", recover_all},
     {"exit", "", NULL},
+    {"update", "KEY VALUE", update_key},
+    {"demo", "(fails a node and recovers it)", demonstrate},
 };
 
 #define COMMAND_COUNT (sizeof commands / sizeof commands[0])
@@ -200,16 +297,18 @@ static const struct {
 static void print_menu(FILE *out)
 {
     for (size_t i = 0; i < COMMAND_COUNT; i++) {
-        (void)fprintf(out, "%zu  %s %s\n", i + 1, commands[i].name, commands[i].operands);
+        (void)fprintf(out, "%-2zu %s %s\n", i + 1, commands[i].name, commands[i].operands);
     }
 }
 
 /* COMMAND_COUNT when there is none of that name or number. */
 static size_t find_command(const char *word)
 {
+    int64_t number = 0;
+    (void)bytes_to_int64(bytes_of_text(word), &number); /* A name leaves it 0. */
     size_t place = 0;
     while (place < COMMAND_COUNT && strcmp(word, commands[place].name) != 0 &&
-           !(word[0] == (char)('1' + place) && word[1] == '\0')) {
+           number != (int64_t)place + 1) {
         place++;
     }
     return place;

@@ -122,6 +122,7 @@ static void answer_done(struct http_session *http,
     struct buf text = {0};
     switch (request->verb) {
     case REPLICAS_WRITE: add_message(json, "Key ", key, " written successfully"); break;
+    case REPLICAS_UPDATE: add_message(json, "Key ", key, " updated successfully"); break;
     case REPLICAS_DELETE: add_message(json, "Key ", key, " deleted successfully"); break;
     case REPLICAS_READ: break; /* answer_read */
     case REPLICAS_FAIL: buf_append_format(&text, "Node %u failed", request->node); break;
@@ -238,7 +239,7 @@ static bool read_key(struct bytes value, struct buf *out)
     return json_scan_string(value, out);
 }
 
-static void serve_write(struct http_session *http)
+static void serve_write(struct http_session *http, enum replicas_verb verb)
 {
     struct json_member members[] = {{.name = "key"}, {.name = "value"}};
     if (!scan_body(http, members)) {
@@ -246,7 +247,7 @@ static void serve_write(struct http_session *http)
     }
     const struct bytes key = members[0].value;
     const struct bytes value = members[1].value;
-    struct replicas_request request = {.verb = REPLICAS_WRITE};
+    struct replicas_request request = {.verb = verb};
     if (!is_said(key) || bytes_equal(key, bytes_of_text("\"\"")) || !is_said(value)) {
         answer_error(http, 400, "Invalid input", "Key and value are required");
     } else if (!read_key(key, &request.key)) {
@@ -319,6 +320,7 @@ static const struct page {
     enum replicas_verb verb;
 } pages[] = {
     {"/write", "POST", HTTP_METHOD_POST, REPLICAS_WRITE},
+    {"/update", "PUT", HTTP_METHOD_PUT, REPLICAS_UPDATE},
     {"/read/", "GET", HTTP_METHOD_GET, REPLICAS_READ},
     {"/delete/", "DELETE", HTTP_METHOD_DELETE, REPLICAS_DELETE},
     {"/fail/", "POST", HTTP_METHOD_POST, REPLICAS_FAIL},
@@ -376,7 +378,8 @@ static void serve(struct http_session *http)
     }
     struct replicas_request request = {.verb = page->verb};
     switch (page->verb) {
-    case REPLICAS_WRITE: serve_write(http); return;
+    case REPLICAS_WRITE:
+    case REPLICAS_UPDATE: serve_write(http, page->verb); return;
     case REPLICAS_STRATEGY: serve_strategy(http); return;
     case REPLICAS_FAIL:
     case REPLICAS_RECOVER:

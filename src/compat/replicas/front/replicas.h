@@ -1,6 +1,7 @@
 /* The dialect `replicas`: a manager of replicas whose nodes can be made to fail and recover.
  *
  * - POST /write: {"key": ..., "value": ...}; 409 when the key is there already
+ * - PUT /update: the same body; 404 when the key does not exist
  * - GET /read/KEY: the value, and which replica has answered
  * - DELETE /delete/KEY
  * - POST /fail/N, /recover/N: node N, from 0
@@ -31,6 +32,7 @@
 
 enum replicas_verb {
     REPLICAS_WRITE,
+    REPLICAS_UPDATE,
     REPLICAS_READ,
     REPLICAS_DELETE,
     REPLICAS_FAIL,
@@ -42,8 +44,8 @@ enum replicas_verb {
 
 struct replicas_request {
     enum replicas_verb verb;
-    struct buf key;   /* Owned. WRITE, READ, DELETE, NODES_FOR_KEY. */
-    struct buf value; /* Owned. WRITE: JSON of any type, as the client sent it. */
+    struct buf key;   /* Owned. WRITE, UPDATE, READ, DELETE, NODES_FOR_KEY. */
+    struct buf value; /* Owned. WRITE, UPDATE: JSON of any type, as the client sent it. */
     uint32_t node;    /* FAIL, RECOVER. */
     bool is_full;     /* STRATEGY; else consistent hashing. */
     uint32_t factor;  /* STRATEGY: replicas of each key; 0 = not said. */

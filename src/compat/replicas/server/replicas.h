@@ -166,6 +166,7 @@ int replicas_change_map(struct replicas *replicas,
 bool replicas_catch_up(struct replicas *replicas, uint32_t required, uint64_t until_ms);
 
 /* replicas_keys.c */
+/* Creates a key, or for REPLICAS_UPDATE replaces the value of an existing one. */
 void replicas_write(struct replicas *replicas,
                     const struct replicas_request *request,
                     struct replicas_answer *answer);

@@ -348,7 +348,10 @@ void replicas_write(struct replicas *replicas,
                                 .writes = true};
     pthread_mutex_t *lock = lock_key(replicas, set.key);
     enum found found = look_up(replicas, set.key, answer);
-    if (found == FOUND_DONE || found == FOUND_OTHER_TYPE) {
+    const bool exists = found == FOUND_DONE || found == FOUND_OTHER_TYPE;
+    if (request->verb == REPLICAS_UPDATE) {
+        answer->outcome = outcome_of(exists ? run(replicas, &set, answer) : found, answer);
+    } else if (exists) {
         answer->outcome = REPLICAS_EXISTS;
     } else {
         found = found == FOUND_NOTHING ? run(replicas, &set, answer) : found;

@@ -319,7 +319,8 @@ void replicas_carry_out(struct replicas *replicas,
         return;
     }
     switch (request->verb) {
-    case REPLICAS_WRITE: replicas_write(replicas, request, answer); break;
+    case REPLICAS_WRITE:
+    case REPLICAS_UPDATE: replicas_write(replicas, request, answer); break;
     case REPLICAS_READ: replicas_read(replicas, request, answer); break;
     case REPLICAS_DELETE: replicas_delete(replicas, request, answer); break;
     case REPLICAS_FAIL: fail(replicas, request->node); break;
