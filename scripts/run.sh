@@ -7,6 +7,13 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 flags=(${1:+--nodes "$1"} ${2:+--base-port "$2"} ${3:+--profile "$3"} ${4:+--port "$4"} "${@:5}")
+# A stored cluster keeps its size, so another NODES gets its own directory. Only `replicas` grows.
+saved=quorate-dev/nodes/${3:-}.json
+if [[ -n ${1:-} && ${3:-} != replicas && -f $saved && ! ${*:5} =~ --dir|--throw-away ]] &&
+    ! grep -qF "\"founders\": $1," "$saved"; then
+    echo "The cluster in quorate-dev has another size. This one uses --dir quorate-dev/$3-$1."
+    flags+=(--dir "quorate-dev/$3-$1")
+fi
 # With a profile, the program prints the first requests itself.
 [ -z "${3:-}" ] || exec build/release/quorate dev "${flags[@]}"
 

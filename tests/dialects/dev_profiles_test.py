@@ -96,6 +96,28 @@ def single_nodes():
     contains(cluster.dev("kill", 1, code=1), "no cluster runs in")
 
 
+@case("status finds the cluster without its first node, and make run takes another NODES")
+def found_and_resized():
+    if not is_free(7481):
+        raise Skip("the default port is in use")
+    port = free_base_port()
+    with Cluster("--profile", "raft-keys", "--port", port) as cluster:
+        top = cluster.directory
+        cluster.dev("kill", 1)
+        wait_until(lambda: "2/3 nodes" in run([QUORATE, "status"], cwd=top)[1], 30, "a status")
+        wait_until(lambda: run([QUORATE, "put", "k", "v"], cwd=top)[0] == 0, 30, "a write")
+    for name, target in (("scripts/run.sh", ROOT / "scripts/run.sh"),
+                         ("build/release/quorate", QUORATE)):
+        (top / name).parent.mkdir(parents=True)
+        (top / name).symlink_to(target)
+    try:
+        code, out, err = run([top / "scripts/run.sh", 1, "", "raft-keys", port, "--detach"], 60)
+        equal(code, 0, out + err)
+        contains(out, "--dir quorate-dev/raft-keys-1")
+    finally:
+        run([QUORATE, "dev", "stop", "--dir", top / "quorate-dev/raft-keys-1"])
+
+
 @case("a later start keeps added and removed nodes, and refuses another shape", long_only=True)
 def saved_layout():
     port = free_base_port()

@@ -7,11 +7,13 @@
 #include "cli/terminal.h"
 #include "core/cluster/map.h"
 #include "server/config/options_private.h"
+#include "server/dev/dev_control.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#define ERROR_SIZE 600
+#define ERROR_SIZE    600
+#define DEV_LIST_SIZE (NODES_MAX * sizeof "127.0.0.1:65535,")
 
 /* Where the addresses come from. */
 struct source {
@@ -50,7 +52,31 @@ static struct source older_flag(const struct options *options, const char *opera
     return (struct source){"the operand", operand, URL_RESP, false};
 }
 
-static struct source choose_source(const struct options *options, const char *operand)
+/* Lists the nodes of `quorate dev` if nothing listens on the default port. A cluster that does not
+ * own that port may not be the intended one, so only commands that report on it use it. */
+static bool list_dev_nodes(const struct options *options, char out[DEV_LIST_SIZE])
+{
+    const char *command = options->table->command;
+    const bool only_reports = strcmp(command, "status") == 0 || strcmp(command, "doctor") == 0 ||
+                              strcmp(command, "top") == 0;
+    const uint16_t offset = protocol_of(options) == URL_HTTP ? 1 : 0;
+    uint16_t port = 0;
+    const size_t count = dev_control_find_nodes(&port);
+    if (count == 0 || (port != PORT_RESP && !only_reports) ||
+        !dev_port_is_free((uint16_t)(PORT_RESP + offset))) {
+        return false;
+    }
+    size_t used = 0;
+    for (size_t i = 0; i < count; i++) {
+        used += (size_t)snprintf(out + used, DEV_LIST_SIZE - used, "%s127.0.0.1:%zu",
+                                 i > 0 ? "," : "", DEV_PORTS_PER_NODE * i + port + offset);
+    }
+    return true;
+}
+
+static struct source choose_source(const struct options *options,
+                                   const char *operand,
+                                   char dev_nodes[DEV_LIST_SIZE])
 {
     const struct source older = older_flag(options, operand);
     const char *variable = options_variable(options, URL_VARIABLE);
@@ -59,6 +85,9 @@ static struct source choose_source(const struct options *options, const char *op
     }
     if (cluster_options_has(options, "url")) {
         return (struct source){"--url", options_text(options, "url"), URL_UNSPECIFIED, false};
+    }
+    if (variable == NULL && list_dev_nodes(options, dev_nodes)) {
+        return (struct source){DEV_DIRECTORY_DEFAULT, dev_nodes, protocol_of(options), false};
     }
     return (struct source){URL_VARIABLE, variable != NULL ? variable : "127.0.0.1", URL_UNSPECIFIED,
                            false};
@@ -183,7 +212,8 @@ static void complain(const struct options *options, const char *about, const cha
 static bool read_all(struct options *options, const char *operand, struct cluster_url *url)
 {
     char error[ERROR_SIZE];
-    const struct source source = choose_source(options, operand);
+    char dev_nodes[DEV_LIST_SIZE];
+    const struct source source = choose_source(options, operand, dev_nodes);
     if (!credentials_load(error, sizeof error)) {
         complain(options, CREDENTIALS_PASSWORD_FILE, error);
         return false;

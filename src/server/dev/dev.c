@@ -42,7 +42,8 @@ static const struct option_spec specs[] = {
      "number of nodes; partitioned starts with 4, and sharded with 6", 1, NODES_MAX, NULL},
     {"cells", OPTION_NUMBER, false, "1", "number of serving threads in each node", 1,
      PROCESS_CELLS_MAX, NULL},
-    {"dir", OPTION_PATH, false, "./quorate-dev", "where data, logs and pid files go", 0, 0, NULL},
+    {"dir", OPTION_PATH, false, DEV_DIRECTORY_DEFAULT, "where data, logs and pid files go", 0, 0,
+     NULL},
     {"base-port", OPTION_NUMBER, false, "7480",
      "first of node 1's four ports: Redis, HTTP, peer and stand-alone Redis; each further node's "
      "are 10 higher",
@@ -546,8 +547,7 @@ static int run(struct dev *dev)
     }
     (void)sigprocmask(SIG_BLOCK, &signals, NULL);
     (void)signal(SIGPIPE, SIG_IGN);
-    (void)printf("starting %zu node(s) in %s\n",
-                 dev->layout.children[0].is_manager ? dev->layout.founder_count : dev->layout.count,
+    (void)printf("starting %zu node(s) in %s\n", dev_layout_node_count(&dev->layout),
                  dev->directory);
     (void)fflush(stdout);
     dev->tell_at_ms = clock_monotonic_ms() + PATIENCE_MS;

@@ -150,7 +150,12 @@ void dev_banner_print(const struct dev_layout *layout,
     const char *scheme = launch->certs != NULL ? "https" : "http";
     (void)fprintf(out, "console: %s://127.0.0.1:%u/#/topology?keyspace=%s\n", scheme,
                   member->port + 1U, profile->keyspace);
-    (void)fprintf(out, "Write and read a key:\n");
+    (void)fprintf(out, "for status, doctor and top: export QUORATE_URL=%s://", scheme);
+    for (size_t i = 0; i < dev_layout_node_count(layout); i++) {
+        (void)fprintf(out, "%s127.0.0.1:%zu", i > 0 ? "," : "",
+                      layout->children[0].port + 1U + DEV_PORTS_PER_NODE * i);
+    }
+    (void)fprintf(out, "\nWrite and read a key:\n");
     if (launch->certs != NULL) {
         (void)fprintf(out, "  export CURL_CA_BUNDLE=");
         print_word(launch->certs, out);

@@ -6,7 +6,9 @@
 #include "compat/replicas/cli/replicas_client.h"
 #include "server/config/config.h"
 
+#include <signal.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define POLL_MS           50
@@ -31,15 +33,39 @@ bool dev_control_publish(const char *path,
     const struct dev_child *first = &layout->children[0];
     json_t *address = first->is_manager ? json_string(first->server)
                                         : json_sprintf("127.0.0.1:%u", (unsigned)board->port);
-    json_t *json = json_pack("{s:o,s:s,s:s,s:i,s:i,s:b}", "address", address, "token",
+    json_t *json = json_pack("{s:o,s:s,s:s,s:i,s:i,s:b,s:i,s:i,s:i}", "address", address, "token",
                              first->is_manager ? layout->token : board->token, "noun",
                              layout->profile->noun, "first", (int)layout->profile->first_id,
                              "limit", dev_layout_can_grow(layout) ? NODES_MAX : (int)layout->count,
-                             "manager", first->is_manager);
+                             "manager", first->is_manager, "pid", (int)getpid(), "port",
+                             (int)first->port, "nodes", (int)dev_layout_node_count(layout));
     char text[CONTROL_FILE_SIZE] = "";
     (void)json_dumpb(json, text, sizeof text - 1, 0); /* A reader refuses an empty file. */
     json_decref(json);
     return dev_replace_file(path, text);
+}
+
+size_t dev_control_find_nodes(uint16_t *out_port)
+{
+    static const char path[] = DEV_DIRECTORY_DEFAULT "/" DEV_CONTROL_FILE;
+    struct stat file;
+    /* Another user's file must not decide where a login is sent. */
+    if (lstat(path, &file) != 0 || !S_ISREG(file.st_mode) || file.st_uid != geteuid()) {
+        return 0;
+    }
+    int pid = 0;
+    int port = 0;
+    int count = 0;
+    json_t *json = json_load_file(path, 0, NULL);
+    const int result =
+        json_unpack(json, "{s:i,s:i,s:i}", "pid", &pid, "port", &port, "nodes", &count);
+    json_decref(json);
+    if (result != 0 || pid < 1 || kill(pid, 0) != 0 || count < 1 || count > NODES_MAX || port < 1 ||
+        port > UINT16_MAX - DEV_PORTS_PER_NODE * count) {
+        return 0;
+    }
+    *out_port = (uint16_t)port;
+    return (size_t)count;
 }
 
 /* Returns -1 for a text that is not a node number. */

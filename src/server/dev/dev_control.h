@@ -10,12 +10,16 @@
 #include "server/dev/dev_layout.h"
 #include "server/dev/lab_board.h"
 
-#define DEV_CONTROL_FILE "dev.control"
+#define DEV_CONTROL_FILE      "dev.control"
+#define DEV_DIRECTORY_DEFAULT "./quorate-dev"
 
 /* Writes the control file. `board` may be NULL for the replica manager. False: see errno. */
 bool dev_control_publish(const char *path,
                          const struct dev_layout *layout,
                          const struct lab_board *board);
+/* Finds this user's running cluster in the default directory. Returns its number of nodes, or 0
+ * if there is none. `out_port` is the first node's Redis port. */
+size_t dev_control_find_nodes(uint16_t *out_port);
 /* Whether the operands of `dev` are none, "stop", or a verb with node numbers. */
 bool dev_control_accepts(const struct options *options);
 /* Carries out such a verb, and waits for its effect. Returns the exit code. */

@@ -84,7 +84,8 @@ static bool adopt(const char *name, unsigned *value, int saved, char *error, siz
     if (*value != 0 && *value != (unsigned)saved) {
         (void)snprintf(error, error_size,
                        "this directory's cluster was created with %s=%d, not %u; for a new "
-                       "cluster, use another --dir or --throw-away",
+                       "cluster, use another --dir or --throw-away (with make run: ARGS=--dir=DIR "
+                       "or ARGS=--throw-away)",
                        name, saved, *value);
         return false;
     }
@@ -329,6 +330,11 @@ bool dev_layout_save(const struct dev_layout *layout, char *error, size_t error_
         return false;
     }
     return true;
+}
+
+size_t dev_layout_node_count(const struct dev_layout *layout)
+{
+    return layout->children[0].is_manager ? layout->founder_count : layout->count;
 }
 
 bool dev_layout_can_grow(const struct dev_layout *layout)

@@ -53,6 +53,8 @@ bool dev_layout_claim_ports(struct dev_layout *layout,
                             size_t error_size);
 /* Saves a profile's layout for later starts. False: `error` says why not. */
 bool dev_layout_save(const struct dev_layout *layout, char *error, size_t error_size);
+/* Counts the nodes, including those that the replica manager supervises. */
+size_t dev_layout_node_count(const struct dev_layout *layout);
 /* Whether the system takes new nodes while it runs, and there is room for another. */
 bool dev_layout_can_grow(const struct dev_layout *layout);
 /* Adds the next planned node, without starting it. False: `error` says why not. */
