@@ -10,6 +10,7 @@
 #include "node/control/membership/joining.h"
 #include "node/control/membership/policy.h"
 #include "node/events.h"
+#include "node/leaderless/rounds/retry.h"
 #include "node/leaderless/shards.h"
 #include "node/links/peers.h"
 #include "node/raft/checksum.h"
@@ -47,6 +48,7 @@ void node_free(struct node *node)
     }
     joining_stop(node->control);
     hosting_stop(node->control);
+    retry_stop(node->leaderless);
     requests_stop(node->router);
     map_change_stop(node->router);
     policy_stop(node->control);

@@ -23,6 +23,7 @@
 #include "node/control/rebalance/resharding.h"
 #include "node/leaderless/hints/hints.h"
 #include "node/leaderless/replica_status.h"
+#include "node/leaderless/rounds/retry.h"
 #include "node/leaderless/shards.h"
 #include "node/links/broadcast.h"
 #include "node/links/cluster_clock.h"
@@ -118,7 +119,8 @@ static void start_groups(struct node *node)
     X(router, elsewhere_turn, elsewhere_deadline)                                                  \
     X(router, blocking_turn, blocking_deadline)                                                    \
     X(router, long_scripts_turn, long_scripts_deadline)                                            \
-    X(router, requests_tick, requests_deadline)
+    X(router, requests_tick, requests_deadline)                                                    \
+    X(leaderless, retry_turn, retry_deadline)
 
 #define RUN(part, work, deadline)           work(node->part);
 #define NOTE_DEADLINE(part, work, deadline) at_ms = min_u64(at_ms, deadline(node->part));

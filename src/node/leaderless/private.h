@@ -68,6 +68,8 @@ struct leaderless_shards {
     uint64_t flushed_at_ms;
     uint64_t life_at_ms;
     wal_ticket drained_ticket; /* The last that any replica was given, also one that has gone. */
+    struct list retries;
+    uint64_t retry_at_ms; /* None of them has a step due before. */
     struct scrubs scrubs;
     struct stranded stranded;
     struct list talking;                 /* Peers with messages that have not left yet. */

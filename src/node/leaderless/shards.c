@@ -45,6 +45,7 @@ struct leaderless_shards *leaderless_shards_new(struct node_context *ctx,
     list_init(&shards->logging);
     list_init(&shards->news);
     list_init(&shards->talking);
+    list_init(&shards->retries);
     shards->fill_at_ms = UINT64_MAX;
     shards->apply_at_ms = UINT64_MAX;
     shards->scrubs.look_at_ms = UINT64_MAX;

@@ -46,6 +46,9 @@ struct node_request {
     /* In, may be NULL: a transaction across shards names the version of its writes in each shard,
      * before they can appear in a change feed. Another attempt names new ones. */
     void (*stamped)(struct node_request *request, group_id shard, hlc_time version);
+    /* In, leaderless: how the node retries it (leaderless/rounds/retry.h). Borrowed until
+     * `done`; NULL = it waits for the first replica that it reaches. */
+    const struct retry_policy *retry;
     struct request_times times; /* Out: the node adds to it. */
 
     /* Private to the node from here. */
@@ -80,7 +83,7 @@ struct node_request {
     uint32_t charged_at_ms; /* See timing.h. */
     bool waits_for_script;  /* That is why it is PARKED. */
     bool is_part;           /* Part of an admitted request, so exempt from the limits. */
-    node_id only_to;        /* INSPECT: the node that is to answer; NODE_NONE = this one. */
+    node_id only_to;        /* The node to inspect, or the leaderless replica to try first. */
     bool maybe_executed;    /* An earlier attempt may take effect. */
     bool refused;           /* The request has ended and certainly had no effect. */
     struct round *round;    /* COORDINATED: owned. */

@@ -79,10 +79,6 @@ static inline struct node_request *request_at(struct list *link)
 void request_refuse_unsubmitted(struct node_request *request, const char *prefix, const char *text);
 /* Encodes the request again with its current token. */
 void request_encode_token(struct router *router, struct node_request *request);
-/* Also moves the request to its place in `deadlines`. */
-void request_set_deadline(struct router *router,
-                          struct node_request *request,
-                          uint64_t deadline_ms);
 bool request_is_write(const struct node_request *request);
 
 /* routing.c */

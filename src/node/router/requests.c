@@ -194,6 +194,10 @@ Q_NOINLINE Q_FLATTEN void router_submit(struct router *router, struct node_reque
         submit_to_one_shard(router, request);
         return;
     }
+    if (request->retry != NULL) {
+        router->leaderless->submit_with_retry(router->leaderless_shards, request);
+        return;
+    }
     request->request.follows_version_3 = node_has_version(router->ctx, CLUSTER_VERSION_3);
     request->request.follows_version_4 = node_has_version(router->ctx, CLUSTER_VERSION_4);
     struct command_memory *memory = &router->ctx->shared.memory;

@@ -37,6 +37,10 @@ struct request_load {
 struct request_load requests_load(const struct router *router);
 /* Submits a request to one existing group, without the checks of router_submit. */
 void request_submit(struct router *router, struct node_request *request, group_id group);
+/* Also moves the request to its place in `deadlines`. */
+void request_set_deadline(struct router *router,
+                          struct node_request *request,
+                          uint64_t deadline_ms);
 
 /* routing.c */
 /* Routes an unlisted request again. */

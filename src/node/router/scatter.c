@@ -397,6 +397,7 @@ static void plan_each_key(struct scatter *scatter, const struct request *request
         struct part *part = &scatter->parts[i];
         scatter->part_of[i] = (uint32_t)i;
         part->group = node_group_of_key(scatter->router->ctx, request->keyspace, key);
+        part->base.only_to = scatter->whole->only_to;
         part->key_count = 1;
         show_key(part->first_key, sizeof part->first_key, key);
     }

@@ -31,6 +31,8 @@ extern const struct shard_engine RAFT_ENGINE;
 /* The leaderless engine is above the router, and adds what only its shards have. */
 struct leaderless_ops {
     struct shard_engine engine; /* Its state is the struct leaderless_shards. */
+    /* Takes an unsubmitted request that has a retry policy. */
+    void (*submit_with_retry)(struct leaderless_shards *leaderless, struct node_request *request);
     /* The time of a request with a round is up. */
     void (*expire)(struct leaderless_shards *leaderless, struct node_request *request);
     /* Frees the round of a request that ends. */

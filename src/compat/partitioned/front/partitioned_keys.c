@@ -12,10 +12,10 @@
  * what it returns, so the next request finds the write wherever it goes; unlike a write at a
  * higher level it may fail, and be left at that, without anything to be taken back or done twice.
  *
- * Clients wait 1 s. Whoever was asked and does not answer in TRY_MS is given up, and the next
- * replica is asked; a write that is tried again is the same one with a later stamp.
+ * Clients wait 1 s. Each stage is one request, which the node moves to another replica if needed.
  */
 #include "base/check.h"
+#include "base/min_max.h"
 #include "base/os/heap.h"
 #include "compat/common/front/view.h"
 #include "compat/partitioned/front/partitioned.h"
@@ -24,14 +24,16 @@
 #include "front/http/json_text.h"
 #include "node/context/causal.h"
 #include "node/control/membership/claims.h"
+#include "node/leaderless/rounds/retry.h"
 
 #define ALL_MS    800 /* For a request. */
-#define TRY_MS    250 /* For one question. */
 #define SPREAD_MS 100 /* To hear of replicas that the answer can do without. */
-#define TRIES_MAX 8   /* Refusals may come at once. */
 
 #define NO_KEY   "key does not exist"
 #define NOT_TEXT "value is not UTF-8 text: it was written through another interface"
+
+/* A read of all replicas settles for a majority. */
+static const struct retry_policy RETRY = {.weakest = LEVEL_QUORUM};
 
 enum stage { FINDING, SEARCHING, WRITING, SPREADING };
 
@@ -40,10 +42,7 @@ struct key_work {
     struct http_session *http; /* Borrowed: waits for it. */
     enum op op;                /* GET, SET or DEL. */
     enum stage stage;
-    enum level level; /* Of the question under way. */
-    unsigned tries;
-    uint64_t until_ms;       /* The request. */
-    uint64_t stage_until_ms; /* SEARCHING and SPREADING. */
+    uint64_t until_ms;
     bool has_payload;
     bool existed;
     uint64_t written_ms; /* When the value was, or the key deleted. */
@@ -136,25 +135,22 @@ static bool ask(struct http_session *http, enum level level)
     struct key_work *work = work_of(http);
     const bool is_bounded = work->stage == SEARCHING || work->stage == SPREADING;
     const uint64_t now = now_ms(http);
-    const uint64_t until =
-        is_bounded && work->stage_until_ms < work->until_ms ? work->stage_until_ms : work->until_ms;
     const struct cluster_keyspace *keyspace = partitioned_keyspace(http->session->front->node->ctx);
-    if (now >= until || work->tries == TRIES_MAX || keyspace == NULL) {
+    if (now >= work->until_ms || keyspace == NULL) {
         return false;
     }
-    work->tries++;
-    work->level = level;
+    const uint64_t timeout_ms = min_u64(work->until_ms - now, is_bounded ? SPREAD_MS : ALL_MS);
     const struct bytes args[] = {buf_bytes(&work->key), buf_bytes(&work->value)};
     const bool writes = work->stage == WRITING;
     const enum op op = writes || (work->op == OP_GET) ? work->op : OP_EXISTS;
-    http->node_request =
-        (struct node_request){.request = {.op = op,
-                                          .level = level,
-                                          .keyspace = keyspace->id,
-                                          .args = args,
-                                          .arg_count = op == OP_SET ? 2 : 1},
-                              .timeout_ms = (uint32_t)(until - now < TRY_MS ? until - now : TRY_MS),
-                              .token = http->token};
+    http->node_request = (struct node_request){.request = {.op = op,
+                                                           .level = level,
+                                                           .keyspace = keyspace->id,
+                                                           .args = args,
+                                                           .arg_count = op == OP_SET ? 2 : 1},
+                                               .timeout_ms = (uint32_t)timeout_ms,
+                                               .retry = &RETRY,
+                                               .token = http->token};
     http_ask_node(http, on_reply);
     return true;
 }
@@ -163,8 +159,6 @@ static void enter(struct http_session *http, enum stage stage, enum level level)
 {
     struct key_work *work = work_of(http);
     work->stage = stage;
-    work->tries = 0;
-    work->stage_until_ms = now_ms(http) + SPREAD_MS;
     if (!ask(http, level)) {
         if (stage == SPREADING) {
             answer_written(http);
@@ -192,26 +186,11 @@ static void found(struct http_session *http, const struct reply_item *item)
 
 static void failed(struct http_session *http)
 {
-    const struct key_work *work = work_of(http);
-    switch (work->stage) {
-    case FINDING:
-    case WRITING:
-        if (!ask(http, LEVEL_CAUSAL)) {
-            fail(http, 503,
-                 work->stage == WRITING ? "partition does not answer, the write may take effect"
-                                        : "partition is not reachable");
-        }
-        return;
-    case SEARCHING: /* Some replicas are away: a majority may be there, or this is all there is. */
-        if (work->level != LEVEL_ALL || !ask(http, LEVEL_QUORUM)) {
-            found(http, &(struct reply_item){.kind = REPLY_NIL});
-        }
-        return;
-    case SPREADING:
-        if (work->level != LEVEL_ALL || !ask(http, LEVEL_QUORUM)) {
-            answer_written(http);
-        }
-        return;
+    switch (work_of(http)->stage) {
+    case FINDING: fail(http, 503, "partition is not reachable"); return;
+    case WRITING: fail(http, 503, "partition does not answer, the write may take effect"); return;
+    case SEARCHING: found(http, &(struct reply_item){.kind = REPLY_NIL}); return;
+    case SPREADING: answer_written(http); return;
     }
 }
 

@@ -2,8 +2,9 @@
  *
  * A write asks for all replicas while all live, else for a majority or for one: answering is what
  * this system is for. Who lives is known here first, since it is this process that kills. A node
- * that knows better says NOREPLICAS, and the next weaker level is tried. Every command may be
- * repeated: a SET of the same value and a DEL come to the same.
+ * that knows better says NOREPLICAS, and the next weaker level is tried. A write goes only to a
+ * node that has just answered, and is sent again only if that node has refused it or was killed.
+ * Any other write in doubt is looked for with reads.
  *
  * A read compares the local values of a majority of the replicas, or of all that are left, and
  * repeats that until they agree. Level quorum was rejected: it is bound to the causal token of the
@@ -20,7 +21,8 @@
 #include <poll.h>
 #include <stdio.h>
 
-#define PAUSE_MS 20
+#define WORDS_MAX 6
+#define PAUSE_MS  20
 /* Replicas differ while a write is on its way, or one of them catches up. */
 #define AGREE_PAUSE_MS 2
 
@@ -45,6 +47,9 @@ enum found {
     FOUND_NOBODY, /* No replica has answered. */
     FOUND_NOTHING,
     FOUND_DONE,
+    FOUND_UNCONFIRMED, /* The write has its timestamp, but too few replicas have confirmed it. */
+    FOUND_UNANSWERED,  /* The write was sent to a node that still runs, and may take it at any time.
+                        */
     FOUND_SPLIT_BRAIN, /* The write was refused. */
     FOUND_OTHER_TYPE   /* A set or a hash, written through another interface. */
 };
@@ -71,7 +76,7 @@ static void keep(struct replicas *replicas, size_t place, struct resp_connection
     resp_connection_free(connection);
 }
 
-/* The connection has the reply; `keep` it. NULL: the node does not answer. */
+/* Sends a read, possibly twice. The connection has the reply; `keep` it. NULL: no answer. */
 static struct resp_connection *ask(struct replicas *replicas,
                                    size_t place,
                                    const struct bytes *words,
@@ -153,18 +158,24 @@ static bool find_holding(struct replicas *replicas, struct bytes key, struct hol
 
 /* ---- commands ---- */
 
-static struct resp_connection *ask_with_level(struct replicas *replicas,
-                                              size_t place,
-                                              const struct command *command,
-                                              enum reach reach)
+/* Returns the number of words. */
+static size_t words_of(const struct command *command, enum reach reach, struct bytes out[WORDS_MAX])
 {
-    struct bytes words[6] = {bytes_of_text("Q.WITH"), bytes_of_text("LEVEL"),
-                             bytes_of_text(LEVELS[reach]), bytes_of_text(command->name),
-                             command->key};
-    size_t count = 5;
-    if (command->value.size > 0) {
-        words[count++] = command->value;
-    }
+    out[0] = bytes_of_text("Q.WITH");
+    out[1] = bytes_of_text("LEVEL");
+    out[2] = bytes_of_text(LEVELS[reach]);
+    out[3] = bytes_of_text(command->name);
+    out[4] = command->key;
+    out[5] = command->value;
+    return command->value.size > 0 ? 6 : 5;
+}
+
+static struct resp_connection *read_at(struct replicas *replicas,
+                                       size_t place,
+                                       const struct command *command)
+{
+    struct bytes words[WORDS_MAX];
+    const size_t count = words_of(command, REACH_ONE, words);
     return ask(replicas, place, words, count);
 }
 
@@ -180,12 +191,57 @@ static enum found judge(const struct resp_connection *connection)
     return reply->type == RESP_TYPE_NIL ? FOUND_NOTHING : FOUND_DONE;
 }
 
-/* Whether a weaker level may do. One replica that is too slow to confirm does not keep a write from
- * being done: reads ask a majority, and that has it then. */
-static bool asks_too_much(const struct resp_connection *connection, enum reach reach)
+/* Identifies the node's process; 0 = none runs. */
+static uint64_t process_of(struct replicas *replicas, size_t place)
 {
-    return (reach != REACH_ONE && resp_connection_failed(connection, "NOREPLICAS")) ||
-           (reach == REACH_ALL && resp_connection_failed(connection, "OUTCOMEUNKNOWN"));
+    (void)pthread_mutex_lock(&replicas->lock);
+    const uint64_t started_at_ms = replicas->nodes[place].child.started_at_ms;
+    (void)pthread_mutex_unlock(&replicas->lock);
+    return replicas_is_alive(replicas, place) ? started_at_ms : 0;
+}
+
+/* A process closes its connections a moment before its exit is noticed. */
+static bool has_exited(struct replicas *replicas, size_t place, uint64_t process)
+{
+    for (unsigned waited_ms = 0; waited_ms < REPLICAS_ASK_MS; waited_ms += PAUSE_MS) {
+        const bool is_gone = process == 0 || process_of(replicas, place) != process;
+        (void)poll(NULL, 0, PAUSE_MS); /* Also puts the next write's timestamp after its last. */
+        if (is_gone) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* FOUND_NOBODY: the write may be sent again. A killed node may have logged it, but the key's lock
+ * keeps other writes from coming between that copy and the next. */
+static enum found write_at(struct replicas *replicas,
+                           size_t place,
+                           const struct command *command,
+                           enum reach reach)
+{
+    const struct bytes ping = bytes_of_text("PING");
+    struct resp_connection *connection = ask(replicas, place, &ping, 1);
+    if (connection == NULL) {
+        return FOUND_NOBODY;
+    }
+    const uint64_t process = process_of(replicas, place);
+    for (;; reach++) {
+        struct bytes words[WORDS_MAX];
+        const size_t count = words_of(command, reach, words);
+        if (resp_connection_ask(connection, words, count, REPLICAS_ASK_MS) != Q_OK) {
+            resp_connection_free(connection);
+            return has_exited(replicas, place, process) ? FOUND_NOBODY : FOUND_UNANSWERED;
+        }
+        if (reach == REACH_ONE || !resp_connection_failed(connection, "NOREPLICAS")) {
+            break;
+        }
+    }
+    const enum found found = resp_connection_failed(connection, "OUTCOMEUNKNOWN")
+                                 ? FOUND_UNCONFIRMED
+                                 : judge(connection);
+    keep(replicas, place, connection);
+    return found;
 }
 
 /* Asks the replicas one after the other until one has done it. */
@@ -196,20 +252,10 @@ static enum found write_to(struct replicas *replicas,
     struct holding live = *holding;
     live.count = replicas_order_live(replicas, live.nodes, live.count);
     const enum reach weaker = 2 * live.count > holding->count ? REACH_QUORUM : REACH_ONE;
-    enum reach reach = live.count == holding->count ? REACH_ALL : weaker;
+    const enum reach reach = live.count == holding->count ? REACH_ALL : weaker;
     enum found found = FOUND_NOBODY;
     for (size_t i = 0; i < live.count && found == FOUND_NOBODY; i++) {
-        const uint32_t place = live.nodes[i];
-        struct resp_connection *connection = ask_with_level(replicas, place, command, reach);
-        while (connection != NULL && asks_too_much(connection, reach)) {
-            keep(replicas, place, connection);
-            reach++;
-            connection = ask_with_level(replicas, place, command, reach);
-        }
-        if (connection != NULL) {
-            found = judge(connection);
-            keep(replicas, place, connection);
-        }
+        found = write_at(replicas, live.nodes[i], command, reach);
     }
     return found;
 }
@@ -244,7 +290,7 @@ static enum found compare(struct replicas *replicas,
     buf_clear(&answer->value);
     for (size_t i = 0; i < order.count && 2 * answered <= holding->count; i++) {
         const uint32_t place = order.nodes[i];
-        struct resp_connection *connection = ask_with_level(replicas, place, command, REACH_ONE);
+        struct resp_connection *connection = read_at(replicas, place, command);
         if (connection == NULL) {
             continue;
         }
@@ -282,6 +328,27 @@ static bool are_failed(struct replicas *replicas, const struct holding *holding)
     return are_failed;
 }
 
+/* Reads the key until a majority, or all that are left, show the write. */
+static enum found confirm(struct replicas *replicas,
+                          const struct command *write,
+                          uint64_t until_ms,
+                          struct replicas_answer *answer)
+{
+    const struct command get = {.name = "GET", .key = write->key};
+    const enum found wanted = write->value.size > 0 ? FOUND_DONE : FOUND_NOTHING;
+    do {
+        struct holding holding;
+        bool agree = false;
+        if (find_holding(replicas, get.key, &holding) &&
+            compare(replicas, &get, &holding, answer, &agree) == wanted && agree &&
+            bytes_equal(buf_bytes(&answer->value), write->value)) {
+            return FOUND_DONE;
+        }
+        (void)poll(NULL, 0, PAUSE_MS);
+    } while (clock_monotonic_ms() < until_ms && !replicas->is_stopping);
+    return FOUND_UNCONFIRMED;
+}
+
 /* Nodes that are meant to live and do not answer are starting, or about to: they are waited for. */
 static enum found run(struct replicas *replicas,
                       const struct command *command,
@@ -295,6 +362,13 @@ static enum found run(struct replicas *replicas,
         if (find_holding(replicas, command->key, &holding)) {
             found = command->writes ? write_to(replicas, command, &holding)
                                     : compare(replicas, command, &holding, answer, &agree);
+        }
+        /* `answer` has the key's previous value. If that is the same, no read can show the write.
+         */
+        if (found == FOUND_UNCONFIRMED ||
+            (found == FOUND_UNANSWERED &&
+             !bytes_equal(buf_bytes(&answer->value), command->value))) {
+            return confirm(replicas, command, began_ms + REPLICAS_PATIENCE_MS, answer);
         }
         const uint64_t waited_ms = clock_monotonic_ms() - began_ms;
         if ((found != FOUND_NOBODY && (agree || waited_ms >= REPLICAS_ASK_MS)) ||
@@ -313,6 +387,10 @@ static enum replicas_outcome outcome_of(enum found found, struct replicas_answer
     answer->reason = "No replica of the key is alive; nothing is known to be written";
     switch (found) {
     case FOUND_NOBODY: return REPLICAS_UNAVAILABLE;
+    case FOUND_UNCONFIRMED:
+    case FOUND_UNANSWERED:
+        answer->reason = "The replicas have not confirmed the write; it may still take effect";
+        return REPLICAS_UNAVAILABLE;
     case FOUND_SPLIT_BRAIN:
         answer->reason = "Split brain: a new cluster was founded while a directory of the old one "
                          "was away; nothing is written. To return to the old one, fail the other "

@@ -6,9 +6,6 @@
 #include "compat/ring/front/ring.h"
 #include "compat/ring/front/ring_record.h"
 
-/* For the levels above the one that a client asked for: a server that hangs is not waited for as
- * long as one without which the call fails. */
-#define STRONGER_MS 300
 /* A call waits so long for the cluster to form: the founding wait, a ballot and an election. */
 #define HOLD_MS 4000
 
@@ -100,109 +97,15 @@ static bool take_records(struct ring_session *ring, struct reader *r)
     return true;
 }
 
-static void try_level(struct ring_session *ring);
-static void look_before_repeat(struct ring_session *ring);
-
-/* False if the level is the weakest that the call allows. */
-static bool weaken(struct ring_session *ring)
-{
-    if (ring->level == ring->weakest) {
-        return false;
-    }
-    ring->level = ring->level == LEVEL_ALL ? LEVEL_QUORUM : LEVEL_ONE;
-    return true;
-}
-
-static uint32_t timeout_of_level(const struct ring_session *ring)
-{
-    return ring->level == ring->weakest ? 0 : STRONGER_MS;
-}
-
-/* The write is done if the key holds its record, or that of a later put. */
-static void on_looked(struct node_request *request, struct bytes reply)
-{
-    struct ring_session *ring = ring_answered(request);
-    struct reader r = reader_of(reply);
-    struct reply_item item = {.kind = REPLY_ERROR};
-    const struct bytes own = buf_bytes(&ring->record);
-    const bool has_failed = !reply_read(&r, &item) || item.kind == REPLY_ERROR;
-    if (has_failed && weaken(ring)) {
-        look_before_repeat(ring);
-        return;
-    }
-    const bool is_there = item.kind == REPLY_BULK &&
-                          (bytes_equal(item.bytes, own) ||
-                           (ring->key_size == RING_KEY_SIZE &&
-                            ring_record_read(item.bytes).time >= ring_record_read(own).time));
-    if (!has_failed && !is_there) {
-        try_level(ring);
-        return;
-    }
-    ring->then(ring, has_failed);
-    session_wake(ring->session);
-}
-
-/* A write in doubt may have been read and overwritten already, and a repeat would bring it back. A
- * read at the weaker level tells whether it is there, and makes it as durable as that level. */
-static void look_before_repeat(struct ring_session *ring)
-{
-    const struct bytes key = bytes_of(ring->key, ring->key_size);
-    const keyspace_id keyspace = ring->node_request.request.keyspace;
-    ring->node_request = (struct node_request){.request = {.op = OP_GET,
-                                                           .level = ring->level,
-                                                           .keyspace = keyspace,
-                                                           .args = &key,
-                                                           .arg_count = 1},
-                                               .timeout_ms = timeout_of_level(ring)};
-    ring_submit(ring, on_looked);
-}
-
 static void on_key(struct node_request *request, struct bytes reply)
 {
     struct ring_session *ring = ring_answered(request);
     struct reader r = reader_of(reply);
     struct reply_item item = {.kind = REPLY_ERROR};
     const bool has_failed = !reply_read(&r, &item) || item.kind == REPLY_ERROR ||
-                            (ring->op == OP_MGET && !take_records(ring, &r));
-    if (has_failed && weaken(ring)) {
-        if (ring->op == OP_SET && reply_is_error(reply, "OUTCOMEUNKNOWN")) {
-            look_before_repeat(ring);
-        } else {
-            try_level(ring);
-        }
-        return;
-    }
+                            (request->request.op == OP_MGET && !take_records(ring, &r));
     ring->then(ring, has_failed);
     session_wake(ring->session);
-}
-
-static void try_level(struct ring_session *ring)
-{
-    const struct cluster_keyspace *keyspace = ring_keyspace(ring->session->front->node->ctx);
-    if (keyspace == NULL) {
-        ring->then(ring, true);
-        session_wake(ring->session);
-        return;
-    }
-    uint8_t keys[1 + RING_SERVERS][RING_OWN_KEY_SIZE];
-    struct bytes args[1 + RING_SERVERS] = {bytes_of(ring->key, ring->key_size),
-                                           buf_bytes(&ring->record)};
-    const size_t count = ring->op == OP_MGET  ? write_keys(ring, keys, args)
-                         : ring->op == OP_SET ? 2
-                                              : 1;
-    /* A write that is repeated at a weaker level must not take effect later at a replica that hung.
-     */
-    const struct env *env = ring->session->front->env;
-    const bool expires = ring->op == OP_SET && ring->level != ring->weakest;
-    const int64_t not_after_ms = expires ? (int64_t)env->wall_ms(env->context) + STRONGER_MS : 0;
-    ring->node_request = (struct node_request){.request = {.op = ring->op,
-                                                           .level = ring->level,
-                                                           .b = not_after_ms,
-                                                           .keyspace = keyspace->id,
-                                                           .args = args,
-                                                           .arg_count = count},
-                                               .timeout_ms = timeout_of_level(ring)};
-    ring_submit(ring, on_key);
 }
 
 void ring_ask(struct ring_session *ring,
@@ -211,11 +114,25 @@ void ring_ask(struct ring_session *ring,
               enum level weakest,
               ring_then_fn then)
 {
-    ring->op = op;
-    ring->level = strongest;
-    ring->weakest = weakest;
+    const struct cluster_keyspace *keyspace = ring_keyspace(ring->session->front->node->ctx);
+    if (keyspace == NULL) {
+        then(ring, true);
+        session_wake(ring->session);
+        return;
+    }
+    uint8_t keys[1 + RING_SERVERS][RING_OWN_KEY_SIZE];
+    struct bytes args[1 + RING_SERVERS] = {bytes_of(ring->key, ring->key_size),
+                                           buf_bytes(&ring->record)};
+    const size_t count = op == OP_MGET ? write_keys(ring, keys, args) : op == OP_SET ? 2 : 1;
     ring->then = then;
-    try_level(ring);
+    ring->retry.weakest = weakest;
+    ring->node_request = (struct node_request){.request = {.op = op,
+                                                           .level = strongest,
+                                                           .keyspace = keyspace->id,
+                                                           .args = args,
+                                                           .arg_count = count},
+                                               .retry = &ring->retry};
+    ring_submit(ring, on_key);
 }
 
 /* --- Calls and replies ------------------------------------------------------------------------ */

@@ -1,7 +1,7 @@
 /* A conversation in Thrift (compat/ring/wire/thrift) with a server of a ring: one call after the
  * other, as Thrift's clients make them; what was sent ahead waits in the input.
  *
- * What a call means is in ring.c. Here is how it asks the node: a request about one key is tried at
+ * What a call means is in ring.c. The node tries a request about one key at
  * the strongest level first and then at weaker ones, down to the weakest that will do. So whoever
  * can be reached has a write when it is acknowledged, and any server returns it; and when servers
  * are away it is still taken by as many as the client asked for.
@@ -13,6 +13,7 @@
 #include "compat/ring/wire/thrift.h"
 #include "db/reply.h"
 #include "front/session_private.h"
+#include "node/leaderless/rounds/retry.h"
 
 struct ring_session;
 
@@ -31,9 +32,7 @@ struct ring_session {
     bool is_closing; /* What came was no Thrift: read nothing more. */
 
     /* The request about a key. */
-    enum op op;
-    enum level level;               /* It is tried at now ... */
-    enum level weakest;             /* ... and down to this one. */
+    struct retry_policy retry;
     uint8_t key[RING_OWN_KEY_SIZE]; /* SET, DEL: as the keyspace has it. */
     size_t key_size;
     struct buf record; /* SET: its value. */

@@ -10,19 +10,21 @@
 #include "node/context/causal.h"
 #include "node/control/health/local_status.h"
 #include "node/control/membership/claims.h"
+#include "node/leaderless/rounds/retry.h"
 
 #include <stdio.h>
 
 #define KEYS          "/kvs/"
 #define KEY_CHARS_MAX 50
-/* For the owner shard: clients give up after a second. A replica that has vanished from the network
- * is known to be away 500 ms later, so the second question goes to another one. */
-#define TIMEOUT_MS       600
-#define TIMEOUT_AGAIN_MS 400
+/* Clients give up after a second. */
+#define TIMEOUT_MS 1000
 
 #define NOT_SATISFIED  "Causal dependencies not satisfied; try again later"
 #define CANNOT_FORWARD "Cannot forward request"
 #define NOT_TEXT       "Value is not UTF-8 text: it was written through another interface"
+
+/* Clients expect to be told that a replica is behind, early enough to ask again. */
+static const struct retry_policy RETRY = {.replica_ms = 600, .reports_lag = true};
 
 void sharded_describe(size_t node_count, size_t shard_count, struct own_keyspace *out_own)
 {
@@ -82,13 +84,6 @@ static void refuse(struct http_session *http, int status, const char *reason)
     sharded_answer_error(http, status, reason);
 }
 
-/* http->kept: the size of the key, the key, and the value. */
-static struct bytes kept_key(const struct http_session *http)
-{
-    struct reader r = reader_of(buf_bytes(&http->kept));
-    return read_sized(&r);
-}
-
 static json_t *shard_id_of(const struct http_session *http, struct bytes key)
 {
     const struct node_context *ctx = http->session->front->node->ctx;
@@ -113,7 +108,7 @@ static json_t *make_done(struct http_session *http, const char *result, bool has
         (void)json_object_set_new(json, "value", json_null());
     }
     (void)json_object_set_new(json, SHARDED_METADATA, json_string(token));
-    (void)json_object_set_new(json, "shard-id", shard_id_of(http, kept_key(http)));
+    (void)json_object_set_new(json, "shard-id", shard_id_of(http, buf_bytes(&http->kept)));
     return json;
 }
 
@@ -173,8 +168,6 @@ static void answer_failure(struct http_session *http, struct bytes reply)
     }
 }
 
-static bool ask_again(struct http_session *http, struct bytes reply);
-
 static void on_reply(struct node_request *request, struct bytes reply)
 {
     struct http_session *http = http_node_answered(request);
@@ -182,9 +175,6 @@ static void on_reply(struct node_request *request, struct bytes reply)
     struct reader r = reader_of(reply);
     struct reply_item item = {.kind = REPLY_ERROR};
     (void)reply_read(&r, &item);
-    if (item.kind == REPLY_ERROR && ask_again(http, reply)) {
-        return;
-    }
     if (item.kind == REPLY_ERROR) {
         answer_failure(http, reply);
     } else if (op == OP_SET) {
@@ -264,39 +254,6 @@ static bool is_out_of_reach(const struct node *node, keyspace_id keyspace, struc
     return true;
 }
 
-static void submit(struct http_session *http, enum op op, uint32_t timeout_ms)
-{
-    struct reader r = reader_of(buf_bytes(&http->kept));
-    const struct bytes key = read_sized(&r);
-    const struct bytes args[] = {key, read_bytes(&r, reader_left(&r))};
-    http->node_request =
-        (struct node_request){.request = {.op = op,
-                                          .flags = op == OP_SET ? REQUEST_SAY_REPLACED : 0,
-                                          .level = LEVEL_CAUSAL,
-                                          .keyspace = sharded_keyspace(http)->id,
-                                          .args = args,
-                                          .arg_count = op == OP_SET ? 2 : 1},
-                              .token = http->token,
-                              .timeout_ms = timeout_ms};
-    http_ask_node(http, on_reply);
-}
-
-/* Once, when it may be that a replica does not answer and another one would. Not to delete a key:
- * the second answer would be that there is none. False: the reply stands. */
-static bool ask_again(struct http_session *http, struct bytes reply)
-{
-    const enum op op = http->node_request.request.op;
-    const struct cluster_keyspace *keyspace = sharded_keyspace(http);
-    if (op == OP_DEL || http->node_request.timeout_ms != TIMEOUT_MS || keyspace == NULL ||
-        reply_is_error(reply, "TOOBIG") || reply_is_error(reply, "CAUSAL") ||
-        reply_is_error(reply, "TRYAGAIN") || reply_is_error(reply, "WRONGTYPE") ||
-        is_out_of_reach(http->session->front->node, keyspace->id, kept_key(http))) {
-        return false;
-    }
-    submit(http, op, TIMEOUT_AGAIN_MS);
-    return true;
-}
-
 static void ask(struct http_session *http, enum op op, struct bytes key, struct bytes value)
 {
     const struct cluster_keyspace *keyspace = sharded_keyspace(http);
@@ -313,9 +270,19 @@ static void ask(struct http_session *http, enum op op, struct bytes key, struct 
         return;
     }
     buf_clear(&http->kept);
-    buf_append_sized(&http->kept, key);
-    buf_append(&http->kept, value);
-    submit(http, op, TIMEOUT_MS);
+    buf_append(&http->kept, key); /* The answer names its shard. */
+    const struct bytes args[] = {key, value};
+    http->node_request =
+        (struct node_request){.request = {.op = op,
+                                          .flags = op == OP_SET ? REQUEST_SAY_REPLACED : 0,
+                                          .level = LEVEL_CAUSAL,
+                                          .keyspace = keyspace->id,
+                                          .args = args,
+                                          .arg_count = op == OP_SET ? 2 : 1},
+                              .token = http->token,
+                              .timeout_ms = TIMEOUT_MS,
+                              .retry = &RETRY};
+    http_ask_node(http, on_reply);
 }
 
 static void put(struct http_session *http,

@@ -12,6 +12,7 @@
 #include "node/leaderless/merging.h"
 #include "node/leaderless/pieces.h"
 #include "node/leaderless/private.h"
+#include "node/leaderless/rounds/retry.h"
 #include "node/leaderless/rounds/rounds.h"
 #include "node/leaderless/shards.h"
 #include "node/leaderless/time_lead.h"
@@ -101,6 +102,7 @@ static struct buf *begin_large_reply(struct leaderless_shards *shards,
 
 const struct leaderless_ops LEADERLESS_OPS = {
     .engine = {.take = take, .local_replica = local_replica, .inspect = inspect},
+    .submit_with_retry = retry_submit,
     .expire = round_expire,
     .drop = round_drop,
     .take_hinted_reply = hints_take_reply,

@@ -3,6 +3,7 @@
 #define Q_NODE_LEADERLESS_ROUNDS_REPLICA_CHOICE_H
 
 #include "base/ids.h"
+#include "base/limits.h"
 #include "node/parts.h"
 
 #include <stdbool.h>
@@ -17,8 +18,22 @@ void leaderless_watch_replicas(struct leaderless_shards *shards,
 
 /* Prefers a replica that answers and is not catching up. It is the same for all requests of this
  * node, so that it has what their clients wrote before, and changes with the attempts, which this
- * call counts. NODE_NONE if there is none. */
+ * call counts. The first attempt goes to `only_to`, if set. NODE_NONE if there is none. */
 node_id leaderless_choose_replica(const struct leaderless_shards *shards,
                                   struct node_request *request);
+
+struct replica_set {
+    size_t count;
+    node_id nodes[REPLICAS_MAX];
+};
+
+/* Does nothing if the set has the node or is full. */
+void replica_set_add(struct replica_set *set, node_id node);
+/* Chooses in the same order among the connected replicas that are not excluded. Those that have
+ * owed a reply for `patience_ms` come last. NODE_NONE if there is none. */
+node_id leaderless_choose_other_replica(const struct leaderless_shards *shards,
+                                        group_id group,
+                                        const struct replica_set *excluded,
+                                        uint32_t patience_ms);
 
 #endif

@@ -10,6 +10,9 @@
 #include "node/leaderless/rounds/rounds.h"
 #include "node/leaderless/write_ops.h"
 
+/* Begins the error for a write that has its timestamp. Other nodes recognise it by this text. */
+#define ROUND_UNCONFIRMED_TEXT "- fewer replicas than asked for have confirmed the write in time"
+
 /* Of the read that may precede a write. */
 enum past_stage { PAST_UNASKED, PAST_ASKING, PAST_KNOWN };
 

@@ -66,7 +66,7 @@ static hlc_time expiry_of(struct leaderless_shards *shards, const struct request
 
 enum written { WRITTEN, NOT_YET, REFUSED };
 
-/* Its sender may have repeated it elsewhere and gone on: it would overwrite later writes. */
+/* A `ring` node before release 0.5.0 repeats the write elsewhere after this time. */
 static bool is_too_late(const struct round *round)
 {
     const struct request *request = &round->request->request;
@@ -154,6 +154,7 @@ static bool begin(struct round *round,
     *over = written == REFUSED;
     if (written == WRITTEN) {
         round->is_begun = true;
+        round->request->maybe_executed = true; /* It can no longer be refused. */
     }
     return written == WRITTEN;
 }
@@ -261,9 +262,9 @@ bool round_go_on_writing(struct round *round)
         return true;
     case WRITE_UNKNOWN:
         Q_MARK(LEADERLESS_WRITE_UNKNOWN);
+        round->request->version = round->write.dot;
         request_fail(shards->router, round->request, "OUTCOMEUNKNOWN",
-                     "- fewer replicas than asked for have confirmed the write in time; it may or "
-                     "may not take effect");
+                     ROUND_UNCONFIRMED_TEXT "; it may or may not take effect");
         return true;
     case WRITE_WAITS:
         /* No peer can have the write before it is durable here. */

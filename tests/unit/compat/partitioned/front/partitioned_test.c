@@ -1,6 +1,7 @@
 /* compat/partitioned/front/partitioned: what is asked of the node, and what each answer becomes. */
 #include "compat/partitioned/front/partitioned.h"
 #include "harness/test.h"
+#include "node/leaderless/rounds/retry.h"
 #include "unit/front/fake_node.h"
 
 #include <stdio.h>
@@ -144,13 +145,11 @@ TEST(a_key_is_missing_when_all_who_can_be_reached_lack_it)
     EXPECT(asked(bench, OP_GET, LEVEL_CAUSAL));
     answer_nil(bench);
     EXPECT(asked(bench, OP_GET, LEVEL_ALL));
-    answer_error(bench);
-    EXPECT(asked(bench, OP_GET, LEVEL_QUORUM));
-    fake_answer_text(&bench->node, 2, "cat");
+    EXPECT(bench->node.requests[1].request->retry->weakest == LEVEL_QUORUM);
+    fake_answer_text(&bench->node, 1, "cat");
     EXPECT(answered(bench, 200, "{\"msg\":\"success\",\"value\":\"cat\",\"partition_id\":0,"));
     ask(bench, "GET /kvs?key=a", "");
     answer_nil(bench);
-    answer_error(bench);
     answer_error(bench);
     EXPECT(answered(bench, 404, "{\"msg\":\"error\",\"error\":\"key does not exist\"}"));
     bench_free(bench);
@@ -168,14 +167,12 @@ TEST(a_write_is_done_once_and_then_brought_to_the_others)
     EXPECT(bytes_equal(bench->node.requests[2].args[1], bytes_of_text("x y z")));
     fake_answer_status(&bench->node, 2, "OK");
     EXPECT(asked(bench, OP_EXISTS, LEVEL_ALL));
-    answer_error(bench); /* A replica is away: the others get it, ... */
-    EXPECT(asked(bench, OP_EXISTS, LEVEL_QUORUM));
-    answer_error(bench); /* ... or nobody does now. It is written all the same. */
+    answer_error(bench); /* The other replicas are away, but the write is done. */
     EXPECT(answered(bench, 201, "{\"msg\":\"success\",\"partition_id\":0,\"causal_payload\":\""));
-    EXPECT(bench->node.submitted == 5);
+    EXPECT(bench->node.submitted == 4);
     ask(bench, "PUT /kvs", "key=a&value=b");
     answer_integer(bench, 1);
-    fake_answer_status(&bench->node, 6, "OK");
+    fake_answer_status(&bench->node, 5, "OK");
     answer_integer(bench, 1);
     EXPECT(answered(bench, 200, "{\"msg\":\"success\","));
     bench_free(bench);
@@ -202,12 +199,13 @@ TEST(a_partition_that_does_not_answer_is_given_up)
 {
     struct bench *bench = nodes(2);
     ask(bench, "GET /kvs?key=a", "");
-    size_t tries = 0;
-    for (; asked(bench, OP_GET, LEVEL_CAUSAL) && tries < 100; tries++) {
-        answer_error(bench);
-    }
-    EXPECT(tries > 1 && tries < 100);
+    answer_error(bench);
     EXPECT(answered(bench, 503, "{\"msg\":\"error\",\"error\":\"partition is not reachable\"}"));
+    ask(bench, "PUT /kvs", "key=a&value=b");
+    answer_integer(bench, 1);
+    answer_error(bench);
+    EXPECT(answered(bench, 503, "{\"msg\":\"error\",\"error\":\"partition does not answer"));
+    EXPECT(bench->node.submitted == 3);
     ask(bench, "GET /kvs?key=a", "");
     session_free(bench->session); /* The client leaves: so does its request. */
     EXPECT(bench->node.cancelled == 1);

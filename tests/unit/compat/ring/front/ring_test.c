@@ -5,6 +5,7 @@
 #include "compat/ring/front/ring_session.h"
 #include "compat/ring/wire/thrift.h"
 #include "harness/test.h"
+#include "node/leaderless/rounds/retry.h"
 #include "unit/front/fake_node.h"
 
 /* Server 1 of a ring whose keyspace is there. */
@@ -71,6 +72,11 @@ static const struct request *last(const struct bench *bench)
 {
     REQUIRE(bench->node.submitted > 0);
     return &bench->node.requests[bench->node.submitted - 1].copy;
+}
+
+static enum level weakest_of_last(const struct bench *bench)
+{
+    return bench->node.requests[bench->node.submitted - 1].request->retry->weakest;
 }
 
 static void refuse_last(struct bench *bench)
@@ -145,57 +151,27 @@ TEST(a_put_is_for_all_replicas_and_settles_for_as_many_as_the_client_wants)
     EXPECT(last(bench)->op == OP_SET && last(bench)->level == LEVEL_ALL);
     const struct ring_holding held = ring_record_read(last(bench)->args[1]);
     EXPECT(held.is_held && bytes_equal(held.value, bytes_of_text("v")));
-    refuse_last(bench);
-    EXPECT(last(bench)->op == OP_SET && last(bench)->level == LEVEL_QUORUM);
-    EXPECT(ring_record_read(last(bench)->args[1]).time == held.time && held.time > 0);
-    fake_answer_status(&bench->node, 1, "OK");
+    EXPECT(held.time > 0 && weakest_of_last(bench) == LEVEL_QUORUM);
+    fake_answer_status(&bench->node, 0, "OK");
     const struct thrift_reply reply = answered(bench, THRIFT_CLIENT_PUT);
     EXPECT(reply.kind == THRIFT_RESPONSE && !reply.has_kv);
     EXPECT(bytes_equal(reply.text, bytes_of_text("SUCCESS")));
-    call_client(bench, "QUORUM", 7, "v");
-    refuse_last(bench);
-    refuse_last(bench);
-    EXPECT(bench->node.submitted == 4 && failed(bench, "Not enough replicas alive"));
     call_client(bench, "ONE", 7, "v");
+    EXPECT(last(bench)->level == LEVEL_ALL && weakest_of_last(bench) == LEVEL_ONE);
     refuse_last(bench);
-    refuse_last(bench);
-    EXPECT(last(bench)->level == LEVEL_ONE);
-    refuse_last(bench);
-    EXPECT(bench->node.submitted == 7 && failed(bench, "Not enough replicas alive"));
+    EXPECT(bench->node.submitted == 2 && failed(bench, "Not enough replicas alive"));
     bench_free(bench);
 }
 
-/* Leaves a put at QUORUM in doubt, and answers the read that follows with a record of that age. */
-static struct bench *doubt_put(int64_t newer_by)
+TEST(a_put_in_doubt_fails_and_is_not_repeated)
 {
     struct bench *bench = ring_of_four();
     struct buf reply = {0};
-    struct buf record = {0};
     call_client(bench, "QUORUM", 7, "v");
-    const int64_t time = ring_record_read(last(bench)->args[1]).time;
     reply_error(&reply, "OUTCOMEUNKNOWN", "too few in time");
     fake_answer(&bench->node, 0, &reply);
-    REQUIRE(last(bench)->op == OP_GET && last(bench)->level == LEVEL_QUORUM);
-    const struct ring_holding found = holding(0, time + newer_by, newer_by == 0 ? "v" : "other");
-    ring_record_append(&record, &found);
-    buf_clear(&reply);
-    reply_bulk(&reply, buf_bytes(&record));
-    fake_answer(&bench->node, 1, &reply);
-    buf_deinit(&record);
+    EXPECT(bench->node.submitted == 1 && failed(bench, "Not enough replicas alive"));
     buf_deinit(&reply);
-    return bench;
-}
-
-TEST(a_put_in_doubt_is_repeated_only_if_neither_it_nor_a_later_one_is_found)
-{
-    for (int64_t newer_by = 0; newer_by <= 1; newer_by++) {
-        struct bench *bench = doubt_put(newer_by);
-        EXPECT(bench->node.submitted == 2);
-        EXPECT(bytes_equal(answered(bench, THRIFT_CLIENT_PUT).text, bytes_of_text("SUCCESS")));
-        bench_free(bench);
-    }
-    struct bench *bench = doubt_put(-1);
-    EXPECT(last(bench)->op == OP_SET && last(bench)->level == LEVEL_QUORUM);
     bench_free(bench);
 }
 
@@ -220,9 +196,7 @@ TEST(a_get_needs_as_many_replicas_that_hold_the_key)
     call_client(bench, "ONE", 7, NULL);
     EXPECT(last(bench)->level == LEVEL_ONE);
     answer_records(bench, &nothing, 1); /* The nearest replica may be behind. */
-    EXPECT(last(bench)->level == LEVEL_ALL);
-    refuse_last(bench);
-    EXPECT(last(bench)->level == LEVEL_QUORUM);
+    EXPECT(last(bench)->level == LEVEL_ALL && weakest_of_last(bench) == LEVEL_ONE);
     answer_records(bench, records, 4);
     reply = answered(bench, THRIFT_CLIENT_GET);
     EXPECT(reply.kind == THRIFT_RESPONSE && reply.has_kv && reply.kv.time == 5);
@@ -269,8 +243,6 @@ TEST(what_one_server_is_told_is_a_record_of_its_own)
     answer_common(bench, 99, "v");
     own = ring_record_read(last(bench)->args[1]);
     EXPECT(last(bench)->op == OP_SET && own.before == 99 && !own.is_held);
-    refuse_last(bench);
-    refuse_last(bench);
     refuse_last(bench);
     EXPECT(answered(bench, THRIFT_SERVER_DELETE).kind == THRIFT_EXCEPTION);
     /* Key 130 is for servers 2, 3 and 0: here there is nothing but what this server was told. */
@@ -383,7 +355,7 @@ TEST(a_put_is_held_until_the_cluster_has_formed_or_its_time_is_over)
 TEST_MAIN(CASE(a_put_is_held_until_the_cluster_has_formed_or_its_time_is_over),
           CASE(keys_go_round_the_servers_in_stretches_of_64),
           CASE(a_put_is_for_all_replicas_and_settles_for_as_many_as_the_client_wants),
-          CASE(a_put_in_doubt_is_repeated_only_if_neither_it_nor_a_later_one_is_found),
+          CASE(a_put_in_doubt_fails_and_is_not_repeated),
           CASE(a_get_needs_as_many_replicas_that_hold_the_key),
           CASE(bad_requests_do_not_come_to_the_node),
           CASE(what_one_server_is_told_is_a_record_of_its_own),

@@ -1,0 +1,96 @@
+#!/usr/bin/python3
+# takes: 25 s
+"""An acknowledged PUT does not take effect again when a paused replica resumes."""
+import concurrent.futures
+import contextlib
+import os
+import signal
+
+from replicas_manager import Manager
+from view_cluster import SETTLE_S, Client, Partitioned, Sharded
+
+import released
+from harness import QUORATE, case, equal, expect, main, wait_until
+
+NODES = (1, 2, 3, 4)
+KEYS = 24
+
+
+@contextlib.contextmanager
+def paused(pid):
+    os.kill(pid, signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        os.kill(pid, signal.SIGCONT)
+
+
+def put_then_delete(cluster, key, running):
+    """The key, if its PUT through node 1 was acknowledged. Any other may take effect late."""
+    client = Client(cluster)
+    status, answer = cluster.key(1, "PUT", key, None, value="first")
+    if status not in (200, 201):
+        return None
+    client.past = answer["past"]
+    client.ask(running, "DELETE", key)
+    return key
+
+
+def await_replication(cluster, key, source, target):
+    """Waits until the target has all that the source has written."""
+    value = f"from {source} to {target}"
+    Client(cluster).ask(source, "PUT", key, value=value)
+    wait_until(lambda: cluster.key(target, "GET", key, None)[1]["value"] == value, SETTLE_S, value)
+
+
+def check_pauses(cluster, replica_program=QUORATE):
+    """Pauses nodes 3 and 4 in turn. Node 1 forwards to them, and prefers one of the two."""
+    for node in NODES:
+        cluster.start(node, program=replica_program if node > 2 else QUORATE)
+    cluster.wait_until_stable(NODES)
+    groups = Client(cluster).fill(1, KEYS)
+    marker, *keys = [key for key, group in groups.items() if group == cluster.own_group(3)]
+    for stalled, running, chosen in ((3, 4, keys[::2]), (4, 3, keys[1::2])):
+        pid = cluster.processes[stalled].pid
+        with paused(pid), concurrent.futures.ThreadPoolExecutor() as pool:
+            jobs = [pool.submit(put_then_delete, cluster, key, running) for key in chosen]
+        deleted = [job.result() for job in jobs if job.result()]
+        expect(deleted, f"no PUT succeeded while node {stalled} was paused")
+        await_replication(cluster, marker, running, stalled)
+        await_replication(cluster, marker, stalled, running)
+        equal({key: Client(cluster).ask(running, "GET", key)[0] for key in deleted},
+              dict.fromkeys(deleted, 404))
+
+
+@case("sharded: a PUT beside a paused replica succeeds, and a later DELETE holds")
+def sharded():
+    with Sharded(NODES, 2) as cluster:
+        check_pauses(cluster)
+
+
+@case("partitioned: a PUT beside a paused replica succeeds, and a later DELETE holds")
+def partitioned():
+    with Partitioned(NODES, 2) as cluster:
+        check_pauses(cluster)
+
+
+@case("sharded: the same holds while the replicas run release 0.4.0")
+def mixed_releases():
+    with Sharded(NODES, 2) as cluster:
+        check_pauses(cluster, released.program("0.4.0"))
+
+
+@case("replicas: a write beside a paused node succeeds, and a later delete holds", long_only=True)
+def replicas():
+    manager = Manager()
+    manager.start()
+    wait_until(lambda: manager.alive() == [0, 1, 2], SETTLE_S, "all nodes run")
+    manager.write_all("before", 3)
+    with paused(manager.pids()[0]):
+        equal((manager.write("key", 1), manager.status("DELETE", "/delete/key")), (200, 200))
+    manager.write_all("after", 3)
+    equal(manager.read("key"), 404)
+    manager.end()
+
+
+main()
