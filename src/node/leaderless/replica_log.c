@@ -350,7 +350,9 @@ static void recover_entry(struct leaderless_replica *replica, raft_index index)
 
 int leaderless_log_apply_recovered(struct leaderless_replica *replica)
 {
-    const raft_index applied = replica->machine.meta.applied_index;
+    /* `quorate recover` needs only V, and may not write to the engine. */
+    const raft_index applied =
+        replica->ctx->options.is_in_jar ? replica->last : replica->machine.meta.applied_index;
     int err = Q_OK;
     machine_borrow(&replica->machine, &replica->ctx->machine_scratch);
     for (raft_index i = replica->first; i <= replica->last && err == Q_OK; i++) {
