@@ -91,6 +91,7 @@ struct cluster_node {
     uint64_t first_cell;
     node_id replaces;    /* This node takes over the replicas of that one, which is removing. */
     bool evicts_leaders; /* core/cluster/leadership.h; since cluster version 3. */
+    bool is_given_up;    /* Removing, and named while dead (planner/last_replica.h); version 5. */
     struct cluster_name zone; /* May be empty: all such nodes are in one zone. */
     struct cluster_address peer;
     uint8_t listener_count;
@@ -264,8 +265,7 @@ uint32_t cluster_reshard_percent(const struct cluster_map *map,
  * CLUSTER_RF_GIVEN is as many as any of its shards has. */
 size_t cluster_map_replication(const struct cluster_map *map, const struct cluster_keyspace *of);
 
-/* Voters that group 0 of a cluster of that many nodes is to have: 1 for 1 and 2, 3 for 3 and 4, 5
- * from 5 on. */
+/* The voters of group 0: 1 with up to two nodes, 3 with up to four, and otherwise 5. */
 size_t cluster_voters_wanted(size_t nodes);
 
 bool cluster_members_have(const struct cluster_members *members, node_id node);

@@ -194,6 +194,7 @@ static void keep_survivors(const struct rescue_plan *plan, struct cluster_map *m
         if (node->state != CLUSTER_NODE_JOINING) {
             node->state = CLUSTER_NODE_NORMAL;
         }
+        node->is_given_up = false;
         node->replaces = NODE_NONE;
         node->changed = map->version;
     }

@@ -6,6 +6,8 @@
 #include "core/cluster/slot.h"
 
 #define COMMAND_FORMAT 3
+/* In a state command: removing, and given up. */
+#define STATE_GIVEN_UP (CLUSTER_NODE_LEFT + 1)
 
 bool cluster_command_add_split(struct writer *w, struct bytes key)
 {
@@ -58,7 +60,7 @@ void cluster_command_write(struct writer *w, const struct cluster_command *comma
         break;
     case CLUSTER_COMMAND_STATE:
         write_u32(w, command->node.id);
-        write_u8(w, (uint8_t)command->node.state);
+        write_u8(w, command->node.is_given_up ? STATE_GIVEN_UP : (uint8_t)command->node.state);
         break;
     case CLUSTER_COMMAND_RESHARD:
     case CLUSTER_COMMAND_CREATE: write_create(w, command); break;
@@ -134,6 +136,15 @@ static void read_node(struct reader *r, struct cluster_command *out_command)
     }
 }
 
+static void read_state(struct reader *r, struct cluster_node *out_node)
+{
+    out_node->id = read_u32(r);
+    const int state = map_read_choice(r, STATE_GIVEN_UP);
+    out_node->is_given_up = state == STATE_GIVEN_UP;
+    out_node->state =
+        out_node->is_given_up ? CLUSTER_NODE_REMOVING : (enum cluster_node_state)state;
+}
+
 static void read_create(struct reader *r, struct cluster_command *out_command)
 {
     map_read_keyspace(r, &out_command->keyspace);
@@ -206,10 +217,7 @@ int cluster_command_read(struct bytes bytes, struct cluster_command *out_command
     case CLUSTER_COMMAND_UPDATE:
     case CLUSTER_COMMAND_DISPLACE:
     case CLUSTER_COMMAND_REPLACE: read_node(&r, out_command); break;
-    case CLUSTER_COMMAND_STATE:
-        out_command->node.id = read_u32(&r);
-        out_command->node.state = (enum cluster_node_state)map_read_choice(&r, CLUSTER_NODE_LEFT);
-        break;
+    case CLUSTER_COMMAND_STATE: read_state(&r, &out_command->node); break;
     case CLUSTER_COMMAND_RESHARD:
     case CLUSTER_COMMAND_CREATE: read_create(&r, out_command); break;
     case CLUSTER_COMMAND_SWAP: read_swap(&r, out_command); break;

@@ -282,6 +282,7 @@ static int set_state(struct change *change,
 {
     node->changed = change_begin(change, node->id);
     node->state = state;
+    node->is_given_up = change->command->node.is_given_up;
     return Q_OK;
 }
 
@@ -396,7 +397,10 @@ int change_state(struct change *change)
     if (node == NULL) {
         return result;
     }
-    if (node->state == wanted) {
+    if (command->node.is_given_up && change->map->cluster_version < CLUSTER_VERSION_5) {
+        return change_refuse(change, "giving up a node needs quorate upgrade finalize");
+    }
+    if (node->state == wanted && (node->is_given_up || !command->node.is_given_up)) {
         return change_none(change, id);
     }
     if (node->changed != command->made_for) {

@@ -1,0 +1,30 @@
+/* The rule that protects the last complete replica of a leaderless shard (decision 0151).
+ *
+ * A replica is complete once it has been filled, even if it lacks writes that never reached it.
+ * The last one is given up only if a client named its node while it was dead, or an empty node has
+ * answered at its address. Plans ask before they evict a node, and moves before a shard restarts
+ * empty.
+ */
+#ifndef Q_CORE_CLUSTER_PLANNER_LAST_REPLICA_H
+#define Q_CORE_CLUSTER_PLANNER_LAST_REPLICA_H
+
+#include "core/cluster/epoch.h"
+
+/* Counts the complete replicas whose nodes stay in the cluster and are not in `excluded`. The map
+ * lists a late founder as a replica while it is filled, so the caller excludes those. */
+size_t last_replica_survivors(const struct cluster_map *map,
+                              const struct cluster_shard *shard,
+                              const struct node_set *excluded);
+/* Whether a shard may do without the node's replica even if it is the last one. */
+bool last_replica_is_given_up(const struct cluster_map *map, const struct cluster_node *node);
+/* Whether the node is not given up, and has a replica of a leaderless shard that has no other
+ * survivor outside `excluded`, which may be NULL. */
+bool last_replica_is_held_by(const struct cluster_map *map,
+                             const struct cluster_node *node,
+                             const struct node_set *excluded);
+/* Whether all replicas of the shard are given up, apart from one on the node `asker`. */
+bool last_replica_allows_empty_start(const struct cluster_map *map,
+                                     const struct cluster_shard *shard,
+                                     node_id asker);
+
+#endif
