@@ -85,7 +85,9 @@ static void survey(struct rest *rest, node_id id)
     disk.engine = sim_engine_copy(disk.engine);
     sim_engine_power_on(disk.engine);
     const int err = rescue_survey_take(&disk, &rest->surveys[rest->count], error, sizeof error);
-    if (err == Q_OK) {
+    if (err == Q_OK && rest->surveys[rest->count].is_removed) {
+        rescue_survey_deinit(&rest->surveys[rest->count]);
+    } else if (err == Q_OK) {
         rest->places[rest->count++] = id;
     } else if (err != Q_ENOTFOUND && err != Q_EGONE) {
         violation_report(rest->violation, "rescue", "the disk of node %u cannot be surveyed: %s",

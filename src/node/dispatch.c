@@ -14,6 +14,7 @@
 #include "node/control/membership/joining.h"
 #include "node/control/membership/membership.h"
 #include "node/control/membership/policy.h"
+#include "node/control/membership/set_aside.h"
 #include "node/control/rebalance/slow_disk.h"
 #include "node/leaderless/hints/hints.h"
 #include "node/leaderless/rejoin.h"
@@ -172,6 +173,7 @@ static void receive_by_type(struct node *node,
     case PEER_INVITE:
     case PEER_JOIN_ANSWER:
     case PEER_CLAIM:
+    case PEER_SET_ASIDE:
     case PEER_PROBE:
     case PEER_PROBE_ANSWER:
     case PEER_WHO: return;     /* receive_from_anybody. */
@@ -262,6 +264,8 @@ static bool receive_from_anybody(struct node *node,
         claims_receive(node->control, from, cluster_id, r);
     } else if (header->type == PEER_PROBE || header->type == PEER_PROBE_ANSWER) {
         policy_receive_probe(node->control, from, cluster_id, header, r);
+    } else if (header->type == PEER_SET_ASIDE) {
+        set_aside_receive(node->control, cluster_id, r);
     } else if (header->type == PEER_WHO) {
         joining_asked_who(node->control, r);
     } else if (header->type == PEER_MAP && is_ours && links_peer(node->links, from) == NULL) {

@@ -18,6 +18,7 @@
 #include "node/control/membership/joining.h"
 #include "node/control/membership/membership.h"
 #include "node/control/membership/policy.h"
+#include "node/control/membership/set_aside.h"
 #include "node/control/rebalance/placing.h"
 #include "node/control/rebalance/planning.h"
 #include "node/control/rebalance/resharding.h"
@@ -74,6 +75,7 @@ static void start_groups(struct node *node)
 /* These run with or without a cluster, first in a turn. */
 #define MEMBERSHIP_TASKS(X)                                                                        \
     X(control, boot_driver_tick, boot_driver_deadline)                                             \
+    X(control, set_aside_tick, set_aside_deadline)                                                 \
     X(control, joining_tick, joining_deadline)                                                     \
     X(control, hosting_tick, hosting_deadline)                                                     \
     X(links, nonmembers_tick, nonmembers_deadline)

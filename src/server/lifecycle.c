@@ -14,6 +14,7 @@
 #include "core/cluster/processes.h"
 #include "node/leaderless/replica_status.h"
 #include "server/notify.h"
+#include "server/removed_data.h"
 #include "server/server_private.h"
 
 #include <signal.h>
@@ -199,6 +200,9 @@ static void on_housekeeping(uv_timer_t *timer)
         tell_systemd(server);
     }
     server_check_directory(server);
+    server->has_set_aside =
+        server->has_set_aside &&
+        removed_data_report(server->config.data_directory, server->node->control);
     storage_watch_reclaim(server);
     certificates_watch(&server->certificates);
     if (front_call_waiting(&server->front) && budget_is_short(&server->client_memory)) {

@@ -13,6 +13,7 @@
 #include "server/notify.h"
 #include "server/process.h"
 #include "server/program.h"
+#include "server/removed_data.h"
 #include "server/standby.h"
 
 #include <errno.h>
@@ -33,8 +34,7 @@ struct invocation {
     char *const *argv;
     char *const *environment;
     const char *data_directory;
-    const struct profile *profile; /* NULL = none. */
-    bool rejoins;                  /* After its removal, by --auto-join. */
+    bool rejoins; /* After its removal, by --auto-join. */
 };
 
 static bool load(const struct invocation *invocation,
@@ -85,24 +85,6 @@ static void start_again(void *context)
     log_event(LOG_ERROR, "start_again_failed", "reason=\"%s\"", strerror(errno));
 }
 
-/* The node has left its cluster, and is to be as one that never was in any. */
-static void start_over(void *context, bool was_present)
-{
-    const struct invocation *invocation = context;
-    const int result = data_directory_remove(invocation->data_directory);
-    if (result != Q_OK) {
-        log_event(LOG_ERROR, "start_over_failed", "data=\"%s\" reason=\"%s\"",
-                  invocation->data_directory, "the data could not be deleted");
-        return;
-    }
-    log_event(LOG_WARN, "starting_over", "data=\"%s\" reason=\"%s\"", invocation->data_directory,
-              "this node has left the cluster: its data are deleted, and it can be added again");
-    invocation->profile->before_start_over(was_present);
-    struct invocation again = *invocation;
-    again.environment = environ;
-    start_again(&again);
-}
-
 /* Restarts a removed node on an empty directory. The old one is kept: a node that was removed
  * while it was down may hold leaderless writes that no other has. Returns only on failure. */
 static void rejoin(struct invocation *invocation)
@@ -118,7 +100,7 @@ static void rejoin(struct invocation *invocation)
         return;
     }
     log_event(LOG_WARN, "starting_over", "data=\"%s\" reason=\"%s\"", aside,
-              "this node was removed and joins anew; delete that directory once it is ready");
+              "this node was removed and joins anew; delete that unless status reports it");
     start_again(invocation);
 }
 
@@ -145,8 +127,13 @@ static int open_healing(const struct config *config,
                         char *error,
                         size_t error_size)
 {
+    int result = config->node.starts_over
+                     ? removed_data_clear(config->data_directory, error, error_size)
+                     : Q_OK;
+    if (result != Q_OK) {
+        return result;
+    }
     struct config *own = heap_alloc(sizeof *own);
-    int result = Q_OK;
     do {
         if (config->heals_damage && damage_is_marked(config)) {
             result = damage_heal(config, error, error_size);
@@ -265,8 +252,8 @@ static int run(struct invocation *invocation, const struct config *config)
         return EXIT_OK;
     }
     if (result == Q_EGONE && !data_directory_is_abandoned(config->data_directory)) {
-        if (config->starts_over) {
-            start_over(invocation, false);
+        if (config->node.starts_over && removed_data_is_pending(config->data_directory)) {
+            start_again(invocation);
         } else if (invocation->rejoins) {
             rejoin(invocation);
         }
@@ -275,10 +262,8 @@ static int run(struct invocation *invocation, const struct config *config)
         (void)fprintf(stderr, "quorate serve: %s\n", error);
         return result == Q_ELOCKED ? EXIT_LOCKED : EXIT_ERROR;
     }
-    const struct server_hooks hooks = {.context = invocation,
-                                       .reload = reload,
-                                       .start_again = start_again,
-                                       .start_over = start_over};
+    const struct server_hooks hooks = {
+        .context = invocation, .reload = reload, .start_again = start_again};
     process_run(process, &hooks);
     process_free(process);
     log_event(LOG_INFO, "stopped", "data=\"%s\"", config->data_directory);
@@ -287,7 +272,7 @@ static int run(struct invocation *invocation, const struct config *config)
 
 int serve_main(int argc, char *const *argv, char *const *environment)
 {
-    struct invocation invocation = {argc, argv, environment, NULL, NULL, false};
+    struct invocation invocation = {argc, argv, environment, NULL, false};
     struct options options;
     struct config config;
     char error[800];
@@ -334,7 +319,6 @@ int serve_main(int argc, char *const *argv, char *const *environment)
         (void)puts("the configuration is sound");
         code = EXIT_OK;
     } else {
-        invocation.profile = profile_chosen(&options);
         invocation.rejoins = options_switch(&options, "auto-join") && config.node.contact_count > 0;
         if (config.profile != NULL) {
             warn_of_profile(&config);

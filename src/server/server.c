@@ -15,6 +15,7 @@
 #include "front/receiver.h"
 #include "front/turn.h"
 #include "node/context/apply_timer.h"
+#include "node/control/map/removal.h"
 #include "node/control/membership/claims.h"
 #include "node/control/membership/joining.h"
 #include "node/control/rebalance/slow_disk.h"
@@ -24,6 +25,7 @@
 #include "server/console_files.h"
 #include "server/damage/damage.h"
 #include "server/notify.h"
+#include "server/removed_data.h"
 #include "server/server_private.h"
 #include "store/ingester.h"
 
@@ -141,12 +143,10 @@ static void turn(void *context)
         log_event(LOG_ERROR, "node_failed", "reason=\"%s\"", reason);
         if (health == Q_ENOSPC || mark_damage(server, health, reason)) {
             server->hooks.start_again(server->hooks.context);
-        } else if (health == Q_EGONE && server->config.starts_over &&
-                   !node_refuses_writes(server->node->ctx)) {
-            /* The losing side of a split brain keeps its data. */
+        } else if (health == Q_EGONE && server->config.node.starts_over &&
+                   removed_data_is_pending(server->config.data_directory)) {
             loop_flush(server->loop, LOOP_CLIENTS); /* One of them may have asked for this. */
-            server->hooks.start_over(server->hooks.context,
-                                     node_has_seen_removal(server->node->ctx));
+            server->hooks.start_again(server->hooks.context);
         }
         _exit(EXIT_ERROR);
     }
@@ -235,7 +235,7 @@ static void fill_front(struct server *server)
     front->data_directory = server->config.data_directory;
     const struct node_options *options = &server->config.node;
     front->partition_size = server->config.partition_size;
-    front->awaits_invite = options->await_invite;
+    front->awaits_invite = node_awaits_invite(server->node->ctx);
     for (size_t i = 0; i < options->address_count; i++) {
         if (strcmp(options->addresses[i], options->self) == 0) {
             front->place = (unsigned)i;
@@ -396,6 +396,8 @@ int server_start_node(struct server *server, char *error, size_t error_size)
         node_set_apply_timer(server->node->ctx,
                              (struct apply_timer){clock_monotonic_us, &server->metrics.applies});
         storage_watch_start(server);
+        server->has_set_aside =
+            removed_data_report(server->config.data_directory, server->node->control);
     }
     return result;
 }

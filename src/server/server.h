@@ -37,12 +37,9 @@ int server_new(const struct server_place *place,
 struct server_hooks {
     void *context;
     void (*reload)(void *context); /* SIGHUP. */
-    /* The disk is full: puts a new process of the same command in this one's place. Returns only
-     * when it cannot; the process ends then. */
+    /* After a full disk, damage or a removal: puts a new process of the same command in this one's
+     * place. Returns only when it cannot; the process ends then. */
     void (*start_again)(void *context);
-    /* With config.starts_over, when the node has left its cluster: likewise, without its data.
-     * `was_present`: it took part in its removal. */
-    void (*start_over)(void *context, bool was_present);
 };
 
 /* Before server_run, which may be called by another thread. */

@@ -103,6 +103,7 @@ struct server {
     bool was_leader;        /* When told to stop. */
     struct server_hooks hooks;
     bool is_log_unlinked; /* A result of the log thread's last job. */
+    bool has_set_aside;   /* Housekeeping checks whether it has been deleted (removed_data.h). */
     bool has_directory;
     bool has_handles; /* Signals and timer are open. */
 };

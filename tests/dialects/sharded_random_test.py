@@ -72,7 +72,9 @@ class ShardedModel(Model):
         status, _, is_at_once = self.change(self.cluster.add_member, self.any_running(), shard,
                                             guests[0])
         equal(status, 200)
-        if 2 * len(dead) >= len(self.groups[shard]):
+        is_held = any(holders & dead for holders in self.held_by.values())
+        if 2 * len(dead) > len(self.groups[shard]) or (
+                is_held and not dead & set(self.cluster.groups(guests[0])[shard])):
             self.forget(dead)
         self.groups[shard] = sorted([*self.groups[shard], guests[0]])
         self.check_all(is_at_once)
@@ -102,10 +104,13 @@ class ShardedModel(Model):
         status, _, is_at_once = self.change(self.cluster.reshard, at, count)
         equal(status, 200 if count <= len(live) // 2 else 400)
         if status == 200:
-            self.forget(evicted)
-            self.groups = self.cluster.groups(at)
-            sizes = [len(nodes) for nodes in self.groups.values()]
-            seated = sorted(sum(self.groups.values(), []))
+            groups = self.cluster.groups(at)
+            kept = evicted & set(sum(groups.values(), []))
+            expect(not kept or count == len(self.groups), f"{kept} are down, and in new shards")
+            self.forget(evicted - kept)
+            self.groups = groups
+            sizes = [len(set(nodes) - kept) for nodes in groups.values()]
+            seated = sorted(node for node in sum(groups.values(), []) if node not in kept)
             equal(list(self.groups), list(range(1, count + 1)))
             expect(len(set(seated) & set(live)) == len(seated) ==
                    min(len(live), count * SHARD_SIZE_MAX) and max(sizes) - min(sizes) <= 1,

@@ -4,10 +4,13 @@
 #define Q_TESTS_HARNESS_FAKE_CLAIMS_H
 
 #include "base/err.h"
+#include "compat/common/node/leaver.h"
+#include "node/control/health/local_status.h"
 #include "node/control/health/readiness.h"
 #include "node/control/membership/claims.h"
 #include "node/control/membership/ignored_list.h"
 #include "node/control/membership/membership.h"
+#include "node/control/membership/set_aside.h"
 
 #include <stdio.h>
 
@@ -58,6 +61,31 @@ enum ignored_list node_ignored_list(const struct control *control,
     (void)control;
     (void)out_nonmember;
     return IGNORED_LIST_NONE;
+}
+
+const struct set_aside *node_set_aside_at(const struct control *control, size_t place)
+{
+    (void)control;
+    (void)place;
+    return NULL;
+}
+
+enum leaver_state leaver_state_of(const struct control *control, node_id id, uint64_t named_at_ms)
+{
+    (void)named_at_ms;
+    return node_is_alive(control, id) ? LEAVER_ALIVE : LEAVER_DEAD;
+}
+
+bool leaver_is_needed(const struct control *control, node_id id, uint64_t named_at_ms)
+{
+    return leaver_state_of(control, id, named_at_ms) == LEAVER_ALIVE;
+}
+
+node_id leaver_awaited_at(const struct node_context *ctx, const char *peer)
+{
+    (void)ctx;
+    (void)peer;
+    return NODE_NONE;
 }
 
 #endif

@@ -687,6 +687,19 @@ static void check_upgrade(struct doctor *doctor, const json_t *status)
     }
 }
 
+static void check_status(struct doctor *doctor, json_t *status)
+{
+    check_cluster(doctor, status);
+    check_keyspaces(doctor, status);
+    check_sharding(doctor, status);
+    check_evictions(doctor, status);
+    check_upgrade(doctor, status);
+    char text[STATUS_SET_ASIDE_SIZE];
+    for (size_t i = 0; status_describe_set_aside(status, i, text); i++) {
+        find(doctor, 0, "set-aside", AT_RISK, "%s", text);
+    }
+}
+
 static void check_access(struct doctor *doctor, bool is_open)
 {
     if (is_open) {
@@ -736,11 +749,7 @@ json_t *doctor_examine(json_t *status, const char *metrics, bool is_open)
     struct doctor doctor = {.findings = json_array(), .held = json_object()};
     struct page page = {0};
     buf_append(&page.text, bytes_of(metrics, strlen(metrics) + 1));
-    check_cluster(&doctor, status);
-    check_keyspaces(&doctor, status);
-    check_sharding(&doctor, status);
-    check_evictions(&doctor, status);
-    check_upgrade(&doctor, status);
+    check_status(&doctor, status);
     check_access(&doctor, is_open);
     doctor_founding_check(status, found_wrong,
                           &(struct examined){&doctor, cluster_number(status, "self")});
@@ -760,11 +769,7 @@ enum cli_exit doctor_run(const struct cluster_client *client)
     struct doctor doctor = {.client = client, .findings = json_array(), .held = json_object()};
     const char *said = json_string_value(json_object_get(status, "verdict"));
     const json_t *nodes = json_object_get(status, "nodes");
-    check_cluster(&doctor, status);
-    check_keyspaces(&doctor, status);
-    check_sharding(&doctor, status);
-    check_evictions(&doctor, status);
-    check_upgrade(&doctor, status);
+    check_status(&doctor, status);
     check_access(&doctor, user_default_is_open(client));
     for (size_t i = 0; i < json_array_size(nodes); i++) {
         check_node(&doctor, nodes, json_array_get(nodes, i));

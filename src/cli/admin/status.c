@@ -133,6 +133,27 @@ size_t status_unavailable_count(const json_t *status, const json_t *keyspace)
     return count;
 }
 
+bool status_describe_set_aside(const json_t *status, size_t place, char out[STATUS_SET_ASIDE_SIZE])
+{
+    const json_t *entry = json_array_get(json_object_get(status, "set_aside"), place);
+    char a[24];
+    char b[24];
+    (void)snprintf(out, STATUS_SET_ASIDE_SIZE,
+                   "%s was removed with data that the cluster may lack, and has set it aside in "
+                   "%s%s: to get the keys back or free the space, see docs/guide/recovery.md",
+                   cluster_field(entry, "address", a), cluster_field(entry, "newest", b),
+                   cluster_number(entry, "directories") > 1 ? " and older directories" : "");
+    return entry != NULL;
+}
+
+static void print_set_aside(const json_t *status, const char *prefix, FILE *out)
+{
+    char text[STATUS_SET_ASIDE_SIZE];
+    for (size_t i = 0; status_describe_set_aside(status, i, text); i++) {
+        (void)fprintf(out, "%s%s\n", prefix, text);
+    }
+}
+
 static void print_unavailable(const json_t *status, FILE *out)
 {
     const json_t *keyspaces = json_object_get(status, "keyspaces");
@@ -245,6 +266,7 @@ static void print_table(const json_t *status, FILE *out)
         (void)fprintf(out, "%s\n", upgrade);
     }
     print_unavailable(status, out);
+    print_set_aside(status, "", out);
     print_leader_settings(status, out);
     print_leader_zones(status, out);
     print_prefixes(status, out);
@@ -303,6 +325,7 @@ static void print_plain(const json_t *status, FILE *out)
                       cluster_field(shard, "leader", b), cluster_field(shard, "term", c),
                       cluster_field(shard, "commit", d), cluster_field(shard, "applied", e));
     }
+    print_set_aside(status, "set-aside\t", out);
 }
 
 enum cli_exit status_run(const struct cluster_client *client)

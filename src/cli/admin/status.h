@@ -8,4 +8,8 @@ enum cli_exit status_run(const struct cluster_client *client);
 /* How many shards of a keyspace a status document calls unavailable. */
 size_t status_unavailable_count(const json_t *status, const json_t *keyspace);
 
+#define STATUS_SET_ASIDE_SIZE 1600
+/* Describes an entry of the status document's `set_aside`. False past the last one. */
+bool status_describe_set_aside(const json_t *status, size_t place, char out[STATUS_SET_ASIDE_SIZE]);
+
 #endif

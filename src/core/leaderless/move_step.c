@@ -17,15 +17,6 @@ static bool is_in_target(const struct life_view *view)
     return cluster_members_have(&view->shard->target, view->core->self);
 }
 
-static bool may_give_up_data(const struct life_view *view)
-{
-    bool may = view->gives_up_lost;
-    for (size_t i = 0; i < view->shard->replicas.count; i++) {
-        may = may || life_view_is_wiped(view, view->shard->replicas.nodes[i]);
-    }
-    return may;
-}
-
 /* Half of the replicas intersect every majority. Fewer suffice if all others are lost. */
 static bool have_enough_reported(const struct move_step *step, const struct life_view *view)
 {
@@ -38,7 +29,7 @@ static bool have_enough_reported(const struct move_step *step, const struct life
         awaited += !has_reported && !life_view_is_lost(view, replicas->nodes[i]);
     }
     if (heard == 0) {
-        return awaited == 0 && may_give_up_data(view);
+        return awaited == 0 && view->gives_up_lost;
     }
     return awaited == 0 || 2 * heard >= replicas->count;
 }
@@ -69,11 +60,14 @@ bool move_step_is_drain(const struct cluster_shard *shard)
 
 bool move_step_starts_empty(const struct life_view *view)
 {
-    bool starts = is_in_target(view) && may_give_up_data(view);
-    for (size_t i = 0; i < view->shard->replicas.count; i++) {
-        starts = starts && life_view_is_lost(view, view->shard->replicas.nodes[i]);
+    const struct cluster_members *replicas = &view->shard->replicas;
+    size_t lost = 0;
+    for (size_t i = 0; i < replicas->count; i++) {
+        lost += life_view_is_lost(view, replicas->nodes[i]);
     }
-    return starts;
+    /* A late founder is listed as a replica before it has a state. */
+    const size_t own = cluster_members_have(replicas, view->core->self);
+    return is_in_target(view) && view->gives_up_lost && lost > 0 && lost + own == replicas->count;
 }
 
 void move_step_reported(struct move_step *step,

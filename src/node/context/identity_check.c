@@ -26,7 +26,7 @@ int identity_check_map(struct node_context *ctx, char *error, size_t error_size)
                        cluster, ctx->self);
         return Q_EGONE;
     }
-    ctx->has_seen_removal = ctx->booted && self->state == CLUSTER_NODE_REMOVING;
+    ctx->has_seen_removal = self->state == CLUSTER_NODE_REMOVING;
     if (ctx->options.first_cell != 0 && self->first_cell != ctx->options.first_cell) {
         (void)snprintf(error, error_size,
                        "the data directory is that of node %u, which joined as part of another "

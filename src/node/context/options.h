@@ -137,6 +137,10 @@ struct node_options {
     /* A leaderless shard whose replicas all are on dead nodes that are being removed begins empty
      * elsewhere; else it waits for one of them. The same on all nodes. */
     bool gives_up_lost;
+    /* Likewise, but only before cluster version 5, whose map records who was named while dead. */
+    bool gives_up_unfinalized;
+    /* After its removal the node is emptied and restarted (control/map/removal.h). */
+    bool starts_over;
     /* A node that refuses connections is given up at once, whatever replace_after_ms says. */
     bool replaces_stopped;
     /* The nonce of the first cell of its process (core/cluster/processes.h); 0 = it is that one. */

@@ -99,6 +99,7 @@ void control_free(struct control *control)
     rebalance_deinit(control);
     health_deinit(control);
     metadata_deinit(control);
+    heap_free(control->removal);
     heap_free(control);
 }
 

@@ -62,6 +62,7 @@ struct control {
     struct rebalance *rebalance;
     struct lifecycle *lifecycle;
     struct rescued *rescued; /* NULL = the directory has never been recovered. */
+    struct removal *removal; /* NULL unless a removal has emptied this node (map/removal.h). */
     struct membership *membership;
     struct policy_state *policy; /* NULL = the node has no policy (membership/policy.h). */
     struct cuts *cuts;           /* NULL = nobody has asked for a backup. */

@@ -37,7 +37,7 @@ static bool is_known(uint8_t type)
            type == PEER_BROADCAST_ACK || type == PEER_SPACE || type == PEER_BUSY ||
            type == PEER_CLAIM || type == PEER_PROBE || type == PEER_PROBE_ANSWER ||
            type == PEER_FORWARD_ORDERED || type == PEER_LEADERS || type == PEER_ECHO ||
-           type == PEER_DISK_TIME || type == PEER_MEMORY;
+           type == PEER_DISK_TIME || type == PEER_MEMORY || type == PEER_SET_ASIDE;
 }
 
 void peer_header_read(struct reader *r, struct peer_header *out_header)

@@ -85,6 +85,7 @@ enum peer_message_type {
     PEER_LEADERS = 76,   /* node/raft/leader_notices.h */
     PEER_ECHO = 77,      /* node/links/resend.h */
     PEER_DISK_TIME = 92, /* node/control/rebalance/slow_disk.h */
+    PEER_SET_ASIDE = 97, /* node/control/membership/set_aside.h */
     PEER_TERMS = 119,    /* node/control/backup/term_check.h */
     PEER_ARCHIVES = 120, /* node/raft/archive_holds.h */
     PEER_CLOCK = 39      /* node/links/cluster_clock.h */

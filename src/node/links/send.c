@@ -18,7 +18,8 @@ bool peer_message_is_sign_of_life(enum peer_message_type type)
            type != PEER_LINKS && type != PEER_BROADCAST && type != PEER_BROADCAST_ACK &&
            type != PEER_VERSION && type != PEER_LEADERS && type != PEER_ECHO &&
            type != PEER_CHANNELS && type != PEER_HEALTH && type != PEER_MEMORY &&
-           type != PEER_DISK_TIME && type != PEER_TERMS && type != PEER_ARCHIVES;
+           type != PEER_DISK_TIME && type != PEER_TERMS && type != PEER_ARCHIVES &&
+           type != PEER_SET_ASIDE;
 }
 
 void links_write_header(const struct links *links,

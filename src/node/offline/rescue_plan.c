@@ -147,7 +147,8 @@ static int expect_one_cluster(const struct rescue_plan *plan, char *error, size_
                            survey->self);
             return Q_EINVAL;
         }
-        if (node == NULL || node->nonce != survey->nonce) {
+        if (node == NULL || node->nonce != survey->nonce ||
+            (survey->is_removed && plan->survey_count > 1)) {
             (void)snprintf(error, error_size,
                            "the directory of node %u is that of a node that has left the cluster: "
                            "leave it out",

@@ -6,6 +6,7 @@
 #include "db/map_buf.h"
 #include "node/context/context.h"
 #include "node/control/disaster/rescue.h"
+#include "node/control/map/removal.h"
 #include "node/leaderless/replica_status.h"
 #include "node/offline/frozen_files.h"
 #include "node/offline/rescue_jar.h"
@@ -14,7 +15,8 @@
 
 #include <stdio.h>
 
-#define SURVEY_FORMAT 3
+#define SURVEY_FORMAT         3
+#define SURVEY_FORMAT_REMOVED 4
 /* format u8, node u32, nonce, cluster id */
 #define HEAD_SIZE 21
 /* group u32, six u64, fenced u8, members */
@@ -128,7 +130,10 @@ static void look(struct node *node, struct rescue_survey *out)
         out->rows[out->row_count++] = look_at_replica(groups_replica_at(node->groups, i));
     }
     look_at_copies(node->leaderless, out);
-    out->root_map = replay_root(node->groups);
+    struct removal removal;
+    out->is_removed = removal_is_pending(node->ctx->files, &removal);
+    /* The log of a removed node may lead to a map that has dropped its replicas. */
+    out->root_map = out->is_removed ? NULL : replay_root(node->groups);
 }
 
 int rescue_survey_take(const struct rescue_disk *disk,
@@ -240,7 +245,7 @@ static struct cluster_map *read_map(struct reader *r)
 void rescue_survey_write(const struct rescue_survey *survey, struct buf *out)
 {
     struct writer w = writer_of(buf_reserve(out, HEAD_SIZE), HEAD_SIZE);
-    write_u8(&w, SURVEY_FORMAT);
+    write_u8(&w, survey->is_removed ? SURVEY_FORMAT_REMOVED : SURVEY_FORMAT);
     write_u32(&w, survey->self);
     write_u64(&w, survey->nonce);
     write_u64(&w, survey->cluster_id);
@@ -305,13 +310,15 @@ int rescue_survey_read(struct bytes in, struct rescue_survey *out_survey)
 {
     struct reader r = reader_of(in);
     const uint8_t format = read_u8(&r);
-    struct rescue_survey survey = {.self = read_u32(&r)};
+    struct rescue_survey survey = {.self = read_u32(&r),
+                                   .is_removed = format == SURVEY_FORMAT_REMOVED};
     survey.nonce = read_u64(&r);
     survey.cluster_id = read_u64(&r);
     survey.map = read_map(&r);
     survey.root_map = read_map(&r);
-    const bool is_known = format == SURVEY_FORMAT && !r.failed && survey.map != NULL &&
-                          survey.map->cluster_id == survey.cluster_id && survey.self != NODE_NONE;
+    const bool is_known = (format == SURVEY_FORMAT || survey.is_removed) && !r.failed &&
+                          survey.map != NULL && survey.map->cluster_id == survey.cluster_id &&
+                          survey.self != NODE_NONE;
     if (!is_known || !read_rows(&r, &survey) || !read_copies(&r, &survey)) {
         rescue_survey_deinit(&survey);
         return Q_ECORRUPT;

@@ -110,6 +110,9 @@ static enum cli_exit expect_lost(const struct recover_case *all, bool is_forced)
     char names[1024] = "";
     size_t used = 0;
     size_t count = 0;
+    if (all->surveys[0].is_removed) {
+        return CLI_OK; /* Its former cluster goes on, and is not affected. */
+    }
     for (size_t i = 0; i < map->node_count; i++) {
         const struct cluster_node *node = &map->nodes[i];
         if (cluster_map_node(all->plan.map, node->id) == NULL &&

@@ -289,7 +289,6 @@ static bool read_profile_ports(const struct options *options,
     config->node.policy = &DIALECT_POLICY;
     config->node.own = start->own_keyspace;
     config->partition_size = start->partition_size;
-    config->starts_over = profile->starts_over;
     config->node.linger_ms = 0; /* Its clients were written for replicas that follow at once. */
     if (profile->tune != NULL) {
         profile->tune(&config->node);

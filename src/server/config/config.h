@@ -54,7 +54,6 @@ struct config {
     bool is_insecure;         /* --insecure was given. */
     struct node_options node; /* All but the seed. */
     uint8_t partition_size;   /* See struct front. */
-    bool starts_over;         /* See struct profile. */
     char probe_socket[64];    /* Empty = none. */
     size_t cell_count;
     uint32_t cell_port_step;

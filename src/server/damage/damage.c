@@ -5,12 +5,11 @@
 #include "base/os/log.h"
 #include "core/cluster/processes.h"
 #include "net/address.h"
-#include "node/context/data_version.h"
 #include "node/context/identity.h"
 #include "node/context/view.h"
+#include "server/aside_directory.h"
 #include "server/config/cell_config.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -18,13 +17,11 @@
 #include <netinet/in.h>
 #include <poll.h>
 #include <stdio.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
-#define MARK_NAME    "DAMAGED"
-#define ASIDE_PREFIX "damaged-"
-#define MOVING_NAME  ASIDE_PREFIX "moving" /* Until everything is in it. */
-#define REASON_SIZE  400
+#define MARK_NAME   "DAMAGED"
+#define MOVING_NAME ASIDE_DAMAGED ASIDE_MOVING
+#define REASON_SIZE 400
 
 /* A disk that damages its data again within this time is not given new data. */
 #define AGAIN_WITHIN_S ((int64_t)24 * 3600)
@@ -77,20 +74,7 @@ static enum standing read_standing(const char *directory, node_id *out_self, str
 /* In seconds since 1970; 0 = nothing was set aside there. */
 static int64_t last_set_aside(const char *directory)
 {
-    int64_t last = 0;
-    DIR *entries = opendir(directory);
-    for (const struct dirent *entry = entries != NULL ? readdir(entries) : NULL; entry != NULL;
-         entry = readdir(entries)) {
-        int64_t at = 0;
-        if (strncmp(entry->d_name, ASIDE_PREFIX, strlen(ASIDE_PREFIX)) == 0 &&
-            bytes_to_int64(bytes_of_text(entry->d_name + strlen(ASIDE_PREFIX)), &at) && at > last) {
-            last = at;
-        }
-    }
-    if (entries != NULL) {
-        (void)closedir(entries);
-    }
-    return last;
+    return aside_directory_list(directory, ASIDE_DAMAGED, "").newest;
 }
 
 static void read_reason(const char *directory, char out_reason[REASON_SIZE])
@@ -245,7 +229,7 @@ static bool can_heal(const struct config *config, const char *directory, char *o
     if (is_marked(directory) && last > (int64_t)(clock_wall_ms() / 1000) - AGAIN_WITHIN_S) {
         (void)snprintf(out_why, size,
                        "this is the second damage within a day. Test the disk and the memory, then "
-                       "delete " ASIDE_PREFIX "%" PRId64 " there, and this node heals by itself",
+                       "delete " ASIDE_DAMAGED "%" PRId64 " there, and this node heals by itself",
                        last);
         return false;
     }
@@ -272,46 +256,13 @@ bool damage_can_heal(const struct config *config, char out_why[DAMAGE_TEXT_SIZE]
 
 /* ---- setting aside ---- */
 
-static bool stays(const char *name)
-{
-    static const char *const NAMES[] = {".", "..", "LOCK", "lost+found", DATA_VERSION_PATH};
-    for (size_t i = 0; i < sizeof NAMES / sizeof NAMES[0]; i++) {
-        if (strcmp(name, NAMES[i]) == 0) {
-            return true;
-        }
-    }
-    return strncmp(name, ASIDE_PREFIX, strlen(ASIDE_PREFIX)) == 0 || strncmp(name, "cell-", 5) == 0;
-}
-
-/* Into MOVING_NAME, which is durable before anything is moved. False: see errno. */
-static bool move_all(DIR *entries, int fd, int aside_fd)
-{
-    bool is_moved = fsync(fd) == 0;
-    /* For quorate recover; healing goes on without it. */
-    const int linked = linkat(fd, DATA_VERSION_PATH, aside_fd, DATA_VERSION_PATH, 0);
-    (void)linked;
-    for (const struct dirent *entry = readdir(entries); entry != NULL && is_moved;
-         entry = readdir(entries)) {
-        is_moved =
-            stays(entry->d_name) || renameat(fd, entry->d_name, aside_fd, entry->d_name) == 0;
-    }
-    return is_moved && fsync(aside_fd) == 0 && fsync(fd) == 0;
-}
-
 static bool set_aside(const char *directory, char out_why[DAMAGE_TEXT_SIZE])
 {
     char reason[REASON_SIZE];
-    char name[40];
+    char name[ASIDE_NAME_SIZE];
     read_reason(directory, reason);
-    const int64_t last = last_set_aside(directory);
-    const int64_t now_s = (int64_t)(clock_wall_ms() / 1000);
-    (void)snprintf(name, sizeof name, ASIDE_PREFIX "%" PRId64, now_s > last ? now_s : last + 1);
-    DIR *entries = opendir(directory);
-    const int fd = entries != NULL ? dirfd(entries) : -1;
-    (void)mkdirat(fd, MOVING_NAME, 0700); /* It may be there; else opening it fails. */
-    const int aside_fd = openat(fd, MOVING_NAME, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    const bool is_done = entries != NULL && aside_fd >= 0 && move_all(entries, fd, aside_fd) &&
-                         renameat(fd, MOVING_NAME, fd, name) == 0 && fsync(fd) == 0;
+    const bool is_done = aside_directory_fill(directory, ASIDE_DAMAGED) &&
+                         aside_directory_commit(directory, ASIDE_DAMAGED, name);
     if (is_done) {
         log_event(LOG_WARN, "damage_set_aside", "data=\"%s/%s\" reason=\"%s\" action=\"%s\"",
                   directory, name, reason,
@@ -320,12 +271,6 @@ static bool set_aside(const char *directory, char out_why[DAMAGE_TEXT_SIZE])
         (void)snprintf(out_why, DAMAGE_TEXT_SIZE,
                        "%s. The data in %s cannot be moved aside: %s. Replace the directory",
                        reason, directory, strerror(errno));
-    }
-    if (aside_fd >= 0) {
-        (void)close(aside_fd);
-    }
-    if (entries != NULL) {
-        (void)closedir(entries);
     }
     return is_done;
 }
@@ -369,7 +314,7 @@ void damage_choose_contacts(struct config *config)
     const bool has_joined = read_standing(config->data_directory, &self, &view) == STANDING_MEMBER;
     view_deinit(&view);
     char aside[PATH_MAX];
-    (void)snprintf(aside, sizeof aside, "%s/" ASIDE_PREFIX "%" PRId64, config->data_directory,
+    (void)snprintf(aside, sizeof aside, "%s/" ASIDE_DAMAGED "%" PRId64, config->data_directory,
                    last);
     if (read_standing(aside, &self, &view) == STANDING_MEMBER && !has_joined &&
         cluster_map_node(view.map, self) != NULL) {

@@ -294,5 +294,5 @@ bool recover_is_needless(const struct recover_case *all)
             return false;
         }
     }
-    return true;
+    return !all->surveys[0].is_removed;
 }

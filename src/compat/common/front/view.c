@@ -1,6 +1,7 @@
 #include "compat/common/front/view.h"
 
 #include "base/check.h"
+#include "compat/common/node/leaver.h"
 #include "compat/common/node/map_rebuild.h"
 #include "node/control/health/local_status.h"
 #include "node/control/health/routing.h"
@@ -92,7 +93,8 @@ void view_name_silent(const struct node *node, const char *text, char out[VIEW_R
     for (size_t i = 0; map != NULL && i < map->node_count; i++) {
         const struct cluster_node *member = &map->nodes[i];
         char address[NODE_ADDRESS_SIZE_MAX];
-        if (!view_has(member) || node_is_alive(node->control, member->id)) {
+        if (node_is_alive(node->control, member->id) ||
+            !(view_has(member) || leaver_awaited_at(node->ctx, member->peer.text) == member->id)) {
             continue;
         }
         view_client_address(node->control, member, address);

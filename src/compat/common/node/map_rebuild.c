@@ -5,6 +5,7 @@
 #include "base/os/log.h"
 #include "compat/common/node/private.h"
 #include "core/cluster/boot/boot.h"
+#include "core/cluster/planner/last_replica.h"
 #include "core/cluster/text.h"
 #include "db/map_buf.h"
 #include "node/context/context.h"
@@ -173,6 +174,18 @@ bool map_rebuild_is_displaced(const struct control *control, const struct cluste
     return cluster_node_is_lost(member) || (answer != NULL && answer->is_empty);
 }
 
+static bool holds_last_replica(const struct control *control, const struct cluster_node *member)
+{
+    const struct cluster_map *map = control->ctx->view.map;
+    struct node_set emptied = {0};
+    for (size_t i = 0; i < map->node_count; i++) {
+        if (map_rebuild_is_displaced(control, &map->nodes[i])) {
+            (void)node_set_add(&emptied, map->nodes[i].id);
+        }
+    }
+    return last_replica_is_held_by(map, member, &emptied);
+}
+
 /* Of a member that does not answer: an operator has removed it, or has only announced it. */
 static bool is_written_off(const struct control *control, const struct cluster_node *member)
 {
@@ -181,7 +194,8 @@ static bool is_written_off(const struct control *control, const struct cluster_n
         member->state == CLUSTER_NODE_JOINING && member->nonce == cluster_vacant_nonce(member->id);
     return (member->state == CLUSTER_NODE_REMOVING || is_announced) && since_ms != 0 &&
            control->ctx->now_ms >= since_ms + node_dead_after_ms(control->ctx) &&
-           peer_is_dead(control->links, member->id);
+           peer_is_dead(control->links, member->id) &&
+           (control->ctx->options.gives_up_lost || !holds_last_replica(control, member));
 }
 
 static void count_member(const struct control *control,

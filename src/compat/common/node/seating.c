@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "compat/common/node/leaver.h"
 #include "compat/common/node/private.h"
 #include "compat/common/node/reservation.h"
 #include "node/context/context.h"
@@ -51,6 +52,22 @@ static node_id leaver_at(const struct seating *seating, size_t at)
     return at < seating->evicted_count    ? seating->evicted[at]
            : at == seating->evicted_count ? seating->leaving
                                           : NODE_NONE;
+}
+
+static enum leaver_state state_of_leaving(const struct seating *seating)
+{
+    return leaver_state_of(seating->control, seating->leaving, seating->named_at_ms);
+}
+
+static void probe_leaving(struct seating *seating)
+{
+    const uint64_t now_ms = seating->control->ctx->now_ms;
+    if (seating->leaving == NODE_NONE || state_of_leaving(seating) != LEAVER_UNKNOWN) {
+        seating->probe_at_ms = 0;
+    } else if (now_ms >= seating->probe_at_ms) {
+        seating->probe_at_ms = now_ms + AGAIN_MS;
+        liveness_ask(seating->control->groups, seating->leaving);
+    }
 }
 
 /* ---- the plan ---- */
@@ -134,12 +151,15 @@ static void ask_for_reshard(struct seating *seating, const struct cluster_keyspa
 }
 
 /* A reshard waits until every replica is there. Of one that is to go and does not answer that would
- * be for ever: then there is none, and who wants it asks again when the node has left. */
+ * be for ever: then there is none, and who wants it asks again when the node has left. A node
+ * that was alive when it was named is waited for, because the reshard may carry its keys. */
 static void go_on_without_reshard(struct seating *seating, const struct cluster_keyspace *keyspace)
 {
     const struct control *control = seating->control;
     const node_id leaver = leaver_at(seating, 0);
-    if (leaver == NODE_NONE || node_is_alive(control, leaver)) {
+    if (leaver == NODE_NONE ||
+        (leaver == seating->leaving ? state_of_leaving(seating) != LEAVER_DEAD
+                                    : node_is_alive(control, leaver))) {
         return;
     }
     const struct cluster_command command = {
@@ -249,6 +269,38 @@ static bool has_let_go(struct seating *seating)
         return false;
     }
     return true;
+}
+
+static bool has_leaderless_replica(const struct cluster_map *map, node_id id)
+{
+    for (size_t i = 0; i < map->shard_count; i++) {
+        if (cluster_members_have(&map->shards[i].replicas, id) &&
+            cluster_shard_is_leaderless(map, &map->shards[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Records in the map that `leaving` was named while dead. True: nothing is left to record. */
+static bool has_judged_leaving(struct seating *seating)
+{
+    const struct node_context *ctx = seating->control->ctx;
+    const struct cluster_node *node = cluster_map_node(ctx->view.map, seating->leaving);
+    if (node == NULL || node->is_given_up || !node_has_version(ctx, CLUSTER_VERSION_5) ||
+        !has_leaderless_replica(ctx->view.map, node->id)) {
+        return true;
+    }
+    const enum leaver_state state = state_of_leaving(seating);
+    if (state == LEAVER_DEAD) {
+        const struct cluster_command command = {
+            .kind = CLUSTER_COMMAND_STATE,
+            .made_for = node->changed,
+            .node = {.id = node->id, .state = CLUSTER_NODE_REMOVING, .is_given_up = true},
+        };
+        ask(seating, TELLS_LEAVE, &command);
+    }
+    return state == LEAVER_ALIVE;
 }
 
 /* This node cannot wait for its own end. */
@@ -368,7 +420,8 @@ static void go_on(struct seating *seating)
         return;
     }
     bool is_moving = false;
-    if (is_told(seating, keyspace, &is_moving) && has_let_go(seating) && !is_moving) {
+    if (is_told(seating, keyspace, &is_moving) && has_let_go(seating) &&
+        has_judged_leaving(seating) && !is_moving) {
         reach_end(seating);
     }
 }
@@ -400,6 +453,7 @@ static int judge_refusal(const struct seating *seating)
 static void step(struct seating *seating)
 {
     const struct node_context *ctx = seating->control->ctx;
+    probe_leaving(seating);
     if (seating->is_asking || ctx->now_ms < seating->again_ms) {
         return;
     }
@@ -457,6 +511,7 @@ uint64_t seating_deadline(const struct control *control)
         const uint64_t next =
             seating->again_ms > control->ctx->now_ms ? seating->again_ms : seating->deadline_ms;
         at = !seating->is_asking && next < at ? next : at;
+        at = seating->probe_at_ms != 0 && seating->probe_at_ms < at ? seating->probe_at_ms : at;
     }
     return at;
 }
@@ -513,6 +568,7 @@ void node_seat(struct control *control, struct seating *seating)
     control->ctx->now_ms = control->ctx->env->monotonic_ms(control->ctx->env->context);
     seating->control = control;
     seating->began_ms = control->ctx->now_ms;
+    seating->named_at_ms = seating->named_at_ms != 0 ? seating->named_at_ms : seating->began_ms;
     seating->is_planned = seating->plan == NULL;
     seating->are_gone = false;
     (void)snprintf(seating->text, sizeof seating->text,

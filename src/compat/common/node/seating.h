@@ -41,8 +41,9 @@ struct seating {
     /* Silent nodes that are to leave the cluster as well, and are in no shard. */
     size_t evicted_count;
     node_id evicted[CLUSTER_NODES_MAX];
-    node_id leaving;     /* Is to leave the cluster, and in no shard; NODE_NONE = nobody. */
-    uint32_t timeout_ms; /* For all of it. */
+    node_id leaving;      /* Is to leave the cluster, and in no shard; NODE_NONE = nobody. */
+    uint64_t named_at_ms; /* When a client asked for that (leaver.h); 0 = now. */
+    uint32_t timeout_ms;  /* For all of it. */
     /* NULL, or fills in all the above but the time-out, once each member has been heard anew or has
      * been silent for `silence_ms`. Returns Q_OK; Q_EAGAIN to be called again; or the result. The
      * last two put the reason into `text`. */
@@ -67,6 +68,7 @@ struct seating {
     uint64_t map_version;  /* An older map does not know yet what was done. */
     uint64_t done_version; /* The map in which all is as wanted; 0 = not yet. */
     uint64_t done_at_ms;
+    uint64_t probe_at_ms; /* The next question to `leaving`; 0 = its state is known. */
     bool is_planned;
     bool are_gone; /* Those who leave are not in the map any more, or not waited for. */
     bool is_asking;

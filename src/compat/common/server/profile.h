@@ -47,12 +47,6 @@ struct profile {
     const struct http_dialect *dialect;     /* ... of HTTP which. */
     const struct profile_setting *settings; /* What differs from the defaults. */
     size_t setting_count;
-    /* A node that has left its cluster deletes its data and waits to be added again; else it stops,
-     * and an operator decides. */
-    bool starts_over;
-    /* With starts_over: sets the environment of the new process. `was_present`: the node took part
-     * in its removal. */
-    void (*before_start_over)(bool was_present);
     /* The environment is that of such a system, and of no other program: then nobody has to name
      * the profile. NULL = it is always named. */
     bool (*is_meant)(const struct options *options);

@@ -8,8 +8,8 @@
  * Each arrow is a wish to compat/common/node/seating, which ends when the replicas are where
  * they are to be and have what they are to have; so the client, who gets its answer then, finds all
  * keys moved. A node leaves its partition before others move: it may be dead already, and no
- * reshard is possible while a replica is silent. For one that was alone this node stands in, with
- * an empty partition.
+ * reshard is possible while a replica is silent. For one that was alone, and dead when it was named
+ * (compat/common/node/leaver.h), this node stands in with an empty partition.
  *
  * The change belongs to the front, not to the connection: it goes on when the client has left, and
  * when the answer had to be that it takes longer.
@@ -18,6 +18,7 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "compat/common/front/view.h"
+#include "compat/common/node/leaver.h"
 #include "compat/common/node/rescue_alone.h"
 #include "compat/partitioned/front/partitioned.h"
 #include "front/going_alone.h"
@@ -37,6 +38,7 @@ struct view_change {
     struct http_session *http; /* Who waits for the answer; NULL = nobody any more. */
     bool is_add;
     node_id node;
+    uint64_t named_at_ms;
     uint64_t answer_at_ms;
     unsigned tries;
     uint16_t vacated; /* See struct partitioning. */
@@ -113,6 +115,7 @@ static void seat(struct view_change *change, const struct partitioning *partitio
         .keyspace = partitioned_keyspace(change->front->node->ctx)->name,
         .shard_count = partitions->count,
         .leaving = leaving,
+        .named_at_ms = change->named_at_ms,
         .timeout_ms = change->is_in_background     ? BACKGROUND_MS
                       : now < change->answer_at_ms ? (uint32_t)(change->answer_at_ms - now)
                                                    : 1,
@@ -136,7 +139,7 @@ static bool let_go(const struct view_change *change, struct partitioning *partit
         return partitioning_remove(partitions, self);
     }
     return partitioning_take(partitions, change->node) ||
-           (!node_is_alive(node->control, change->node) &&
+           (leaver_state_of(node->control, change->node, change->named_at_ms) == LEAVER_DEAD &&
             partitioning_stand_in(partitions, change->node, self)) ||
            partitioning_remove(partitions, change->node);
 }
@@ -154,7 +157,11 @@ static bool seat_next(struct view_change *change, struct partitioning *out_parti
         seat(change, out_partitions, NODE_NONE);
         return true;
     }
-    if (!change->is_add && is_in && let_go(change, out_partitions)) {
+    /* An interrupted removal leaves a member without a partition. */
+    const struct cluster_node *member =
+        cluster_map_node(node_map(change->front->node->ctx), change->node);
+    const bool is_unfinished = member != NULL && (view_has(member) || !change->has_seated);
+    if (!change->is_add && (is_in ? let_go(change, out_partitions) : is_unfinished)) {
         seat(change, out_partitions, change->node);
         return true;
     }
@@ -200,7 +207,8 @@ static bool go_on_alone(struct view_change *change)
 {
     struct front *front = change->front;
     if (change->is_add || change->http == NULL || node_sees_majority(front->node->control) ||
-        !node_can_go_on_alone(front->node->ctx, change->node)) {
+        !node_can_go_on_alone(front->node->ctx, change->node) ||
+        leaver_is_needed(front->node->control, change->node, change->named_at_ms)) {
         return false;
     }
     change->going = (struct going_alone){
@@ -291,6 +299,14 @@ static node_id find_node(const struct node_context *ctx,
     return NODE_NONE;
 }
 
+/* The member at the address whose removal was interrupted, or waits for its keys. */
+static node_id find_half_removed(const struct node_context *ctx, const char *peer)
+{
+    const struct cluster_node *member =
+        cluster_map_node_by_peer(node_map(ctx), bytes_of_text(peer));
+    return member != NULL && view_has(member) ? member->id : leaver_awaited_at(ctx, peer);
+}
+
 /* It has its partition's keys, and is not only about to get them. */
 static bool is_replica(const struct node_context *ctx, node_id id)
 {
@@ -315,6 +331,7 @@ static void start(struct http_session *http, bool is_add, node_id node, const ch
                                    .http = http,
                                    .is_add = is_add,
                                    .node = node,
+                                   .named_at_ms = now_ms(front),
                                    .answer_at_ms = now_ms(front) + ANSWER_MS};
     front->view_change = change;
     http_await(http, &change->task);
@@ -334,13 +351,15 @@ void partitioned_update_view(struct http_session *http, const struct partitionin
     if (!read_request(http, &is_add, peer)) {
         return;
     }
-    const node_id node = find_node(front->node->ctx, partitions, peer);
+    const node_id seated = find_node(front->node->ctx, partitions, peer);
+    const node_id node =
+        is_add || seated != NODE_NONE ? seated : find_half_removed(front->node->ctx, peer);
     struct partitioning without = *partitions;
     if (is_add && node != NODE_NONE && is_replica(front->node->ctx, node)) {
         answer(http, partitions, true, node);
     } else if (!is_add && node == NODE_NONE) {
         partitioned_refuse(http, 404, "node is not in the view");
-    } else if (!is_add && !partitioning_remove(&without, node)) {
+    } else if (!is_add && seated != NODE_NONE && !partitioning_remove(&without, node)) {
         partitioned_refuse(http, 409, "the last node cannot be removed");
     } else if (front->view_change != NULL && !front->view_change->is_in_background) {
         partitioned_refuse(http, 503, "another view change is under way");

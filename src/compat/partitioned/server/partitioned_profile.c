@@ -8,7 +8,6 @@
 #include "compat/partitioned/front/partitioned.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 /* A client port above has a peer port that another one has, too (profile_peer_address). */
@@ -112,17 +111,11 @@ static void tune(struct node_options *node)
 {
     node->joins_formed = true;
     node->invited_only = true;
-    node->gives_up_lost = true;
+    node->gives_up_unfinalized = true;
+    node->starts_over = true;
     node->goes_on_alone = true;
     node->founds_anew = true;
     node->rebuilds_map = true;
-}
-
-/* The list of the first nodes names a cluster that goes on without this one. */
-static void before_start_over(bool was_present)
-{
-    (void)was_present;
-    (void)unsetenv("VIEW");
 }
 
 const struct profile partitioned_profile = {
@@ -131,8 +124,6 @@ const struct profile partitioned_profile = {
     .dialect = &partitioned_dialect,
     .settings = settings,
     .setting_count = sizeof settings / sizeof settings[0],
-    .starts_over = true,
-    .before_start_over = before_start_over,
     .is_meant = is_meant,
     .read = read_start,
     .tune = tune,

@@ -5,6 +5,7 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "compat/common/front/view.h"
+#include "compat/common/node/leaver.h"
 #include "compat/common/node/rescue_alone.h"
 #include "compat/common/node/reservation.h"
 #include "compat/sharded/front/sharded.h"
@@ -98,7 +99,8 @@ static bool go_on_alone(struct view_change *change)
     struct front *front = front_of(change);
     const node_id lost = change->seating.leaving;
     if (front->going_alone != NULL || lost == NODE_NONE ||
-        node_sees_majority(front->node->control) || !node_can_go_on_alone(front->node->ctx, lost)) {
+        node_sees_majority(front->node->control) || !node_can_go_on_alone(front->node->ctx, lost) ||
+        leaver_is_needed(front->node->control, lost, change->seating.named_at_ms)) {
         return false;
     }
     change->going = (struct going_alone){
@@ -253,14 +255,25 @@ void sharded_add_node(struct http_session *http, struct bytes address)
     }
 }
 
+/* A node that has left the view can be named again while a shard waits for its keys. */
+static node_id find_removable(const struct node_context *ctx, struct bytes address)
+{
+    const struct cluster_node *member = view_find(ctx, address);
+    char peer[NODE_ADDRESS_SIZE_MAX];
+    if (member != NULL) {
+        return member->id;
+    }
+    return view_peer_address(address, peer) ? leaver_awaited_at(ctx, peer) : NODE_NONE;
+}
+
 void sharded_remove_node(struct http_session *http, struct bytes address)
 {
-    const struct cluster_node *member = view_find(http->session->front->node->ctx, address);
-    if (member == NULL) {
+    const node_id id = find_removable(http->session->front->node->ctx, address);
+    if (id == NODE_NONE) {
         sharded_answer_error(http, 404, "View has no such replica");
-    } else if (has_quorum(http, member->id)) {
+    } else if (has_quorum(http, id)) {
         struct view_change *change = begin(http, REMOVE_NODE, 200, "deleted");
-        change->seating.leaving = member->id;
+        change->seating.leaving = id;
         seat(change);
     }
 }

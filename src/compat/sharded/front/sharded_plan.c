@@ -1,13 +1,16 @@
 /* Who is to be in which shard after a change, given who is alive: the plans of
  * compat/common/node/seating.h.
  *
- * A shard cannot take a new member or be resharded while it waits for a silent replica. The two
- * requests that restore fault tolerance, reshard and add-member, therefore first evict the replicas
- * in their way that are no longer in the view. That is a step of its own, after which the request
- * is planned again. No plan leaves a shard that has a live replica without one.
+ * A shard cannot lose a member or be resharded while a replica is silent, nor gain one while most
+ * are. The two requests that restore fault tolerance, reshard and add-member, therefore first evict
+ * the replicas in their way that are no longer in the view. That is a step of its own, after which
+ * the request is planned again. An eviction loses the writes that only that node has, so a replica
+ * that is in nobody's way stays, and so does the last complete one
+ * (core/cluster/planner/last_replica.h).
  */
 #include "base/err.h"
 #include "compat/common/front/view.h"
+#include "compat/common/node/leaver.h"
 #include "compat/common/node/reservation.h"
 #include "compat/sharded/front/sharded.h"
 #include "node/control/health/local_status.h"
@@ -108,21 +111,56 @@ static int read_seats(const struct node *node, struct seating *seating)
 
 /* --- Eviction --------------------------------------------------------------------------------- */
 
-static int evict_silent(const struct links *links, struct seating *seating, uint16_t index)
+static const struct cluster_shard *shard_at(const struct node_context *ctx, uint16_t index)
 {
-    const struct cluster_members before = seating->shards[index];
-    if (count_live(links, seating, &before) == 0) {
+    const struct cluster_map *map = node_map(ctx);
+    const keyspace_id keyspace = keyspace_of(ctx)->id;
+    size_t at = 0;
+    while (map->shards[at].keyspace != keyspace || map->shards[at].index != index) {
+        at++;
+    }
+    return &map->shards[at];
+}
+
+/* Q_OK if the shard has a complete replica that answers, or nobody is silent in it. */
+static int check_survivor(const struct node *node, struct seating *seating, uint16_t index)
+{
+    const struct cluster_members *seats = &seating->shards[index];
+    if (count_live(node->links, seating, seats) == seats->count) {
+        return Q_OK;
+    }
+    const int result =
+        leaver_check_eviction(node->control, shard_at(node->ctx, index), seating->silence_ms);
+    if (result != Q_OK) {
         (void)snprintf(seating->text, sizeof seating->text,
                        "No replica of shard %d answers, so its keys cannot be moved", index + 1);
-        return Q_EUNAVAILABLE;
     }
+    return result;
+}
+
+static void evict_silent(const struct links *links, struct seating *seating, uint16_t index)
+{
+    const struct cluster_members before = seating->shards[index];
     for (size_t i = 0; i < before.count; i++) {
         if (is_silent(links, seating, before.nodes[i])) {
             leave_out(&seating->shards[index], before.nodes[i]);
             seating->evicted[seating->evicted_count++] = before.nodes[i];
         }
     }
-    return Q_OK;
+}
+
+/* Whether the shard can fill new members while it keeps its silent ones. A move that only adds
+ * members needs half of the replicas; one that also drops some waits for all. */
+static bool can_grow(const struct node *node, const struct seating *seating, uint16_t index)
+{
+    const struct cluster_shard *shard = shard_at(node->ctx, index);
+    bool only_adds = shard->abandoned.count == 0;
+    for (size_t i = 0; i < shard->replicas.count; i++) {
+        only_adds = only_adds && cluster_members_have(&shard->target, shard->replicas.nodes[i]);
+    }
+    const size_t live = count_live(node->links, seating, &shard->replicas);
+    const size_t silent = shard->target.count - count_live(node->links, seating, &shard->target);
+    return silent == 0 || (only_adds && live + silent == shard->replicas.count && live >= silent);
 }
 
 /* A reshard that is under way may wait for a silent node that has no shard yet. Evicting any node
@@ -204,14 +242,19 @@ int sharded_plan_member(const struct node *node,
     if (is_silent(node->links, seating, id)) {
         return say(seating, Q_EAGAIN, "That node does not answer");
     }
-    if (2 * count_live(node->links, seating, members) <= members->count) {
-        result = evict_silent(node->links, seating, index);
-    } else {
-        members->nodes[members->count++] = id;
+    result = check_survivor(node, seating, index);
+    if (result != Q_OK) {
+        return result;
     }
-    return result == Q_OK && keyspace_of(node->ctx)->next_count > 0 && seating->evicted_count == 0
-               ? say(seating, Q_EAGAIN, IS_BUSY)
-               : result;
+    const bool is_resharding = keyspace_of(node->ctx)->next_count > 0;
+    if (is_resharding || !can_grow(node, seating, index)) {
+        evict_silent(node->links, seating, index);
+    }
+    if (seating->evicted_count > 0) {
+        return Q_OK;
+    }
+    members->nodes[members->count++] = id;
+    return is_resharding ? say(seating, Q_EAGAIN, IS_BUSY) : Q_OK;
 }
 
 /* --- Resharding ------------------------------------------------------------------------------- */
@@ -256,6 +299,46 @@ static void deal_out(const struct node *node, struct seating *seating)
     }
 }
 
+/* Adds a shard's silent members to the live ones that it is to have. False: they are in the way. */
+static bool keep_silent(const struct node *node, struct seating *seating, uint16_t index)
+{
+    const struct cluster_shard *shard = shard_at(node->ctx, index);
+    struct cluster_members *wanted = &seating->shards[index];
+    if (count_live(node->links, seating, &shard->target) == shard->target.count) {
+        return true;
+    }
+    struct cluster_members all = shard->target;
+    for (size_t i = 0; i < wanted->count && all.count < CLUSTER_REPLICAS_MAX; i++) {
+        if (!cluster_members_have(&all, wanted->nodes[i])) {
+            all.nodes[all.count++] = wanted->nodes[i];
+        }
+    }
+    const bool only_gains = count_live(node->links, seating, &all) == wanted->count;
+    const bool is_at_rest = all.count == shard->target.count && !cluster_shard_is_moving(shard);
+    *wanted = all;
+    return only_gains && (is_at_rest || can_grow(node, seating, index));
+}
+
+/* Evens out the live nodes over the present shards, or else evicts the silent replicas that
+ * prevent it. `seating` has the shards without their silent replicas. */
+static void plan_same_count(const struct node *node, struct seating *seating)
+{
+    bool is_blocked[SEATING_SHARDS_MAX] = {false};
+    bool is_any_blocked = false;
+    seating->evicted_count = 0;
+    deal_out(node, seating);
+    for (uint16_t i = 0; i < seating->shard_count; i++) {
+        is_blocked[i] = !keep_silent(node, seating, i);
+        is_any_blocked = is_any_blocked || is_blocked[i];
+    }
+    for (uint16_t i = 0; i < seating->shard_count && is_any_blocked; i++) {
+        seating->shards[i] = shard_at(node->ctx, i)->target;
+        if (is_blocked[i]) {
+            evict_silent(node->links, seating, i);
+        }
+    }
+}
+
 int sharded_plan_reshard(const struct node *node, int64_t shard_count, struct seating *seating)
 {
     const struct cluster_map *map = node_map(node->ctx);
@@ -268,16 +351,20 @@ int sharded_plan_reshard(const struct node *node, int64_t shard_count, struct se
     }
     int result = read_seats(node, seating);
     for (uint16_t i = 0; result == Q_OK && i < seating->shard_count; i++) {
-        result = evict_silent(node->links, seating, i);
+        result = check_survivor(node, seating, i);
+        evict_silent(node->links, seating, i);
+    }
+    if (result == Q_OK && shard_count == seating->shard_count &&
+        keyspace_of(node->ctx)->next_count == 0) {
+        plan_same_count(node, seating);
+        return Q_OK;
     }
     result = result == Q_OK ? wait_for_reshard(node, seating) : result;
     if (result != Q_OK || seating->evicted_count > 0) {
         return result;
     }
-    if (shard_count != seating->shard_count) {
-        memset(seating->shards, 0, sizeof seating->shards);
-        seating->shard_count = (uint16_t)shard_count;
-    }
+    memset(seating->shards, 0, sizeof seating->shards);
+    seating->shard_count = (uint16_t)shard_count;
     deal_out(node, seating);
     return Q_OK;
 }

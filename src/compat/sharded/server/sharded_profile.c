@@ -10,7 +10,6 @@
 #include "server/config/options_private.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 /* A cut of the network is to be noticed, and to be over, within half a second. */
@@ -35,6 +34,7 @@ static bool is_meant(const struct options *options)
 static void tune(struct node_options *node)
 {
     node->joins_formed = true;
+    node->starts_over = true;
     node->goes_on_alone = true;
     node->founds_anew = true;
     node->rebuilds_map = true;
@@ -154,26 +154,12 @@ static bool read_start(const struct options *options,
     return address_parse(own, &out_start->own);
 }
 
-/* A node that was deleted while it ran must not undo that by joining again: it waits for PUT /view.
- * One that was removed while it was away comes back into the view by itself. */
-static void before_start_over(bool was_present)
-{
-    (void)setenv("QUORATE_PROFILE", "sharded", 1);
-    if (was_present) {
-        (void)setenv("QUORATE_AWAIT_INVITE", "true", 1);
-    } else {
-        (void)unsetenv("QUORATE_AWAIT_INVITE");
-    }
-}
-
 const struct profile sharded_profile = {
     .name = "sharded",
     .kind = SESSION_HTTP,
     .dialect = &sharded_dialect,
     .settings = settings,
     .setting_count = sizeof settings / sizeof settings[0],
-    .starts_over = true,
-    .before_start_over = before_start_over,
     .is_meant = is_meant,
     .read = read_start,
     .tune = tune,

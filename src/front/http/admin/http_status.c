@@ -6,6 +6,7 @@
 #include "front/refills.h"
 #include "node/control/health/availability.h"
 #include "node/control/map/events.h"
+#include "node/control/membership/set_aside.h"
 #include "node/control/rebalance/resharding.h"
 #include "node/leaderless/conflicts.h"
 #include "node/leaderless/replica_status.h"
@@ -234,6 +235,20 @@ static json_t *make_verdict(const struct overview *overview)
 }
 
 /* --- Nodes ------------------------------------------------------------------------------------ */
+
+static json_t *make_set_aside(const struct control *control)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; node_set_aside_at(control, i) != NULL; i++) {
+        const struct set_aside *notice = node_set_aside_at(control, i);
+        (void)json_array_append_new(
+            list, json_pack("{s:o,s:I,s:o}", "address",
+                            http_json_of_bytes(cluster_address_bytes(&notice->holder)),
+                            "directories", (json_int_t)notice->count, "newest",
+                            http_json_of_bytes(bytes_of_text(notice->path))));
+    }
+    return list;
+}
 
 /* By name of the listener; "peer" is the one for other nodes. */
 static json_t *make_addresses(const struct front *front, node_id id, const char *peer_address)
@@ -575,5 +590,6 @@ void http_status_print(struct buf *out, const struct front *front)
     (void)json_object_set_new(root, "upgrade", http_upgrade_json(front->node));
     (void)json_object_set_new(root, "waiting_for", json_string(overview.status.waiting_for));
     http_split_brain_add(root, front);
+    (void)json_object_set_new(root, "set_aside", make_set_aside(front->node->control));
     http_print_json(out, root);
 }

@@ -66,6 +66,7 @@ struct rescue_leaderless {
 
 struct rescue_survey {
     node_id self;
+    bool is_removed; /* It holds data set aside (map/removal.h), and is recovered alone. */
     uint64_t nonce;
     uint64_t cluster_id;
     struct cluster_map *map; /* Owned. The newest that the node has acted on: it was committed. */

@@ -8,6 +8,7 @@
 #include "node/context/whole_file.h"
 #include "node/control/disaster/abandoned.h"
 #include "node/control/health/local_status.h"
+#include "node/control/map/removal.h"
 #include "node/control/state.h"
 #include "node/links/join_message.h"
 #include "node/links/nonmembers.h"
@@ -113,7 +114,10 @@ int rescued_store(struct files *files, const struct rescue_plan *plan)
     if (err == Q_ECORRUPT) {
         *rescued = (struct rescued){0}; /* Nothing that matters now. */
     }
-    for (size_t i = 0; i < plan->old_map->node_count; i++) {
+    /* The cluster that removed this node lives on, and its members must not be told to stop. */
+    struct removal removal;
+    const bool was_removed = removal_is_pending(files, &removal);
+    for (size_t i = 0; i < plan->old_map->node_count && !was_removed; i++) {
         const struct cluster_node *node = &plan->old_map->nodes[i];
         if (cluster_map_node(plan->map, node->id) == NULL) {
             const struct lost lost = {.cluster_id = plan->former_id,
@@ -258,6 +262,9 @@ void rescued_told(struct node_context *ctx, uint64_t cluster_id, struct reader *
     /* Its own cluster refuses wishes in the same words; they are no reason to stop. */
     if (!r->failed && answer.nonce == ctx->identity.nonce && cluster_id != 0 &&
         cluster_id != node_cluster_id(ctx)) {
+        if (!ctx->has_split_brain) {
+            (void)removal_note_expelled(ctx); /* On failure the node stays stopped. */
+        }
         abandoned_stop(ctx, answer.text);
     }
 }

@@ -186,6 +186,19 @@ bool replica_health_is_behind(const void *context, group_id group, node_id id)
     return state == REPLICA_TRANSFER || state == REPLICA_WRITES;
 }
 
+bool replica_health_may_be_filling(const struct control *control,
+                                   const struct cluster_shard *shard,
+                                   node_id id)
+{
+    if (control->health->reachability == NULL || node_predates_health_reports(control, id)) {
+        return false;
+    }
+    struct replica_health own = {.group = shard->group, .node = id};
+    merge(&own, report_of(control, id));
+    return !has_reported(control, shard, id) || own.state == REPLICA_WAITING ||
+           own.state == REPLICA_TRANSFER;
+}
+
 /* An older release announces nothing, so a process first gets the time to announce its version. */
 bool node_predates_health_reports(const struct control *control, node_id id)
 {

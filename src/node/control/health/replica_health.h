@@ -28,6 +28,11 @@ struct replica_health node_replica_health(const struct control *control,
                                           node_id id);
 /* A replica_is_behind_fn (node/leaderless/rounds/replica_choice.h), with a struct control. */
 bool replica_health_is_behind(const void *context, group_id group, node_id id);
+/* A leaderless replica has no state yet, is fetching one, or has not said. False where nodes do not
+ * report. */
+bool replica_health_may_be_filling(const struct control *control,
+                                   const struct cluster_shard *shard,
+                                   node_id id);
 /* The node runs a release that sends no reports. */
 bool node_predates_health_reports(const struct control *control, node_id id);
 /* A static phrase for health->failure; NULL = there is none. */

@@ -9,6 +9,7 @@
 #include "node/context/context.h"
 #include "node/control/lifecycle/private.h"
 #include "node/control/map/events.h"
+#include "node/control/map/removal.h"
 #include "node/control/rebalance/placing.h"
 #include "node/control/rebalance/resharding.h"
 #include "node/control/state.h"
@@ -81,7 +82,12 @@ static int load_map(struct node_context *ctx, char *error, size_t error_size)
                        VIEW_PATH, err_text(err));
         return err;
     }
-    return identity_check_map(ctx, error, error_size);
+    err = identity_check_map(ctx, error, error_size);
+    if (err == Q_EGONE) {
+        /* Earlier releases stored the map that removed the node. On failure it stays stopped. */
+        (void)removal_note_expelled(ctx);
+    }
+    return err;
 }
 
 int groups_open(struct control *control, char *error, size_t error_size)

@@ -9,6 +9,7 @@
 #include "node/control/map/events.h"
 #include "node/control/map/map_exchange.h"
 #include "node/control/map/private.h"
+#include "node/control/map/removal.h"
 #include "node/control/state.h"
 #include "node/links/upgrade.h"
 #include "node/raft/groups.h"
@@ -58,6 +59,9 @@ void root_map_is_newer(struct control *control)
     const int version_err = upgrade_follow_map(control->links);
     if (version_err != Q_OK) {
         node_fail(control->ctx, version_err, UPGRADE_WRITE_FAILED);
+        return;
+    }
+    if (removal_follow_map(control)) {
         return;
     }
     const int err = view_store(&control->ctx->view, control->ctx->files);

@@ -5,6 +5,7 @@
 #include "core/cluster/boot/boot.h"
 #include "core/cluster/boot/witness.h"
 #include "node/context/context.h"
+#include "node/control/map/removal.h"
 #include "node/control/membership/founding_file.h"
 #include "node/control/membership/joining.h"
 #include "node/control/membership/member_reports.h"
@@ -184,6 +185,9 @@ int boot_driver_start(struct control *control, char *error, size_t error_size)
         return err;
     }
     err = load_identity(control->ctx, error, error_size);
+    if (err == Q_OK) {
+        err = removal_start(control, error, error_size);
+    }
     if (err != Q_OK) {
         return err;
     }

@@ -8,6 +8,7 @@
 #include "db/map_buf.h"
 #include "node/context/context.h"
 #include "node/control/lifecycle/lifecycle.h"
+#include "node/control/map/removal.h"
 #include "node/control/membership/founding_file.h"
 #include "node/control/membership/policy.h"
 #include "node/control/membership/private.h"
@@ -294,6 +295,7 @@ static void adopt(struct control *control, node_id id, const struct cluster_map 
         return;
     }
     founding_file_remove_all(control->ctx->files);
+    removal_end(control);
     control->membership->joining.is_wanted = false;
     control->ctx->has_joined = true;
     nonmembers_forget(control->links);
@@ -433,11 +435,6 @@ static void knock(struct control *control)
     uint8_t body[JOIN_SIZE_MAX];
     buf_append(out, bytes_of(body, write_wish(&wish, body)));
     links_send_end(control->links, to);
-}
-
-bool node_has_seen_removal(const struct node_context *ctx)
-{
-    return ctx->has_seen_removal;
 }
 
 /* ---- time ---- */

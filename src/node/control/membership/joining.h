@@ -40,8 +40,6 @@ void joining_stop(struct control *control);
 void joining_invited(struct control *control, uint64_t cluster_id, struct reader *r);
 void joining_answered(struct control *control, struct reader *r);
 void joining_asked_who(struct control *control, struct reader *r);
-/* Of a node that has left: it took part in its removal, and did not only hear of it afterwards. */
-bool node_has_seen_removal(const struct node_context *ctx);
 /* What it waits for, terminated; empty when it is not joining. */
 void joining_text(const struct control *control, char *out, size_t size);
 /* A cluster has formed that does not know this directory, and has not let it in so far. */

@@ -24,6 +24,7 @@ void membership_deinit(struct control *control)
 {
     about_book_free(control->membership->about);
     heap_free(control->membership->empty_check);
+    heap_free(control->membership->set_asides.entries);
     heap_free(control->membership);
 }
 

@@ -37,12 +37,19 @@ struct claims {
     uint64_t claimed_until_ms; /* See node_is_claimed. */
 };
 
+struct set_asides {
+    struct set_aside_entry *entries; /* Owned. */
+    size_t count;
+    uint64_t due_at_ms;
+};
+
 struct membership {
     struct boot boot;
     bool has_boot;                   /* `boot` runs: this node is a founder, or wants to be one. */
     struct empty_check *empty_check; /* Owned; may be NULL (member_reports.h). */
     struct joining joining;
     struct claims claims;
+    struct set_asides set_asides;
     struct hosting *hosting;  /* Owned. */
     struct about_book *about; /* Owned. */
     bool was_holding_raft;    /* In the last turn (epoch_fence.h). */

@@ -5,6 +5,7 @@
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "core/cluster/epoch.h"
+#include "core/cluster/planner/last_replica.h"
 #include "node/context/context.h"
 #include "node/leaderless/moves/lost_replicas.h"
 #include "node/leaderless/moves/successor.h"
@@ -39,6 +40,19 @@ static void add_losses(const struct leaderless_replica *replica, struct life_vie
     }
 }
 
+/* Only clusters that replace an emptied node by themselves follow the rule of last_replica.h.
+ * Others wait for the last replica, unless --give-up-lost is set. */
+static bool may_start_empty(const struct node_context *ctx, const struct life_view *view)
+{
+    const struct node_options *options = &ctx->options;
+    if (options->gives_up_lost ||
+        (options->gives_up_unfinalized && !node_has_version(ctx, CLUSTER_VERSION_5))) {
+        return true;
+    }
+    return (options->rebuilds_map || view->wiped != 0) &&
+           last_replica_allows_empty_start(ctx->view.map, view->shard, ctx->self);
+}
+
 /* False if the shard has left the map. */
 static bool fill_view(const struct leaderless_replica *replica, struct life_view *out_view)
 {
@@ -52,13 +66,13 @@ static bool fill_view(const struct leaderless_replica *replica, struct life_view
         .shard = shard,
         .holders = leaderless_holders(replica->shards, replica->group),
         .first_stamp = replica->shards->clock.first_stamp,
-        .gives_up_lost = ctx->options.gives_up_lost,
         .can_force_floor = node_has_version(ctx, CLUSTER_VERSION_3),
         .is_successor = successor_is(replica),
         .is_vector_pending = replica->machine.meta.applied_index < replica->jump_index,
     };
     if (cluster_shard_is_moving(shard) || !leaderless_has_state(replica)) {
         add_losses(replica, out_view);
+        out_view->gives_up_lost = out_view->lost != 0 && may_start_empty(ctx, out_view);
     }
     return true;
 }

@@ -83,9 +83,19 @@ TEST(a_shard_restarts_empty_only_if_all_replicas_are_lost_and_that_is_allowed)
     view.gives_up_lost = false;
     view.lost = 1U << 1;
     EXPECT(!step(idle).logs_floor);
-    view.wiped = view.lost;
+    view.gives_up_lost = true;
     EXPECT(step(idle).is_data_lost && life.phase == LIFE_ACTIVATING);
     EXPECT(!step(idle).logs_floor);
+}
+
+TEST(a_listed_replica_without_a_state_does_not_wait_for_itself)
+{
+    begin(false);
+    const struct life_event idle = {.kind = LIFE_CAN_FETCH, .peer = NODE_NONE};
+    view.gives_up_lost = true;
+    EXPECT(!step(idle).is_data_lost);
+    view.lost = 1U << 1;
+    EXPECT(step(idle).is_data_lost);
 }
 
 TEST(a_rollback_is_found_even_after_new_heartbeats)
@@ -128,5 +138,6 @@ TEST_MAIN(CASE(a_scan_that_began_before_a_loss_does_not_count_for_the_resync),
           CASE(a_successor_fetches_from_no_peer_and_takes_over_once),
           CASE(a_sealed_replica_has_all_writes_once_it_covers_every_end_under_that_seal),
           CASE(a_shard_restarts_empty_only_if_all_replicas_are_lost_and_that_is_allowed),
+          CASE(a_listed_replica_without_a_state_does_not_wait_for_itself),
           CASE(a_rollback_is_found_even_after_new_heartbeats),
           CASE(a_fetched_vector_with_an_own_heartbeat_leaves_no_write_pending))

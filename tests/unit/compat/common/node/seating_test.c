@@ -1,5 +1,6 @@
 /* Replicas go where the owner of a keyspace wants them, and he is told when they are there. */
 #include "base/err.h"
+#include "compat/common/node/leaver.h"
 #include "harness/node_inside.h"
 #include "harness/root_world.h"
 #include "harness/test.h"
@@ -26,10 +27,13 @@ static struct cluster_members pair(node_id a, node_id b)
                           : (struct cluster_members){.count = 2, .nodes = {a, b}};
 }
 
-static void open_world_that(bool gives_up_lost)
+enum loss_rule { WAITS, GIVES_UP_LOST, GIVES_UP_NAMED };
+
+static void open_world_that(enum loss_rule rule)
 {
     world_prepare(&world, NODES);
-    world.options.gives_up_lost = gives_up_lost;
+    world.options.gives_up_lost = rule == GIVES_UP_LOST;
+    world.options.rebuilds_map = rule == GIVES_UP_NAMED;
     world.options.replication = 3;
     world.options.dead_after_ms = DEAD_MS;
     struct own_keyspace *own = &world.options.own;
@@ -48,12 +52,13 @@ static void open_world_that(bool gives_up_lost)
 
 static void open_world(void)
 {
-    open_world_that(false);
+    open_world_that(WAITS);
 }
 
 static void wish_begin(struct wish *wish, node_id at, uint16_t shard_count, uint32_t timeout_ms)
 {
     wish->is_over = false;
+    wish->seating.named_at_ms = 0;
     wish->seating.done = on_done;
     wish->seating.owner = wish;
     wish->seating.shard_count = shard_count;
@@ -148,16 +153,17 @@ TEST(a_dead_node_leaves_a_shard_of_two)
 }
 
 /* Node 5 is the only one of the second shard, and dies. Where can that shard go? */
-static int leave_lost_shard(bool gives_up_lost)
+static int leave_lost_shard(enum loss_rule rule)
 {
     struct wish wish = {0};
-    open_world_that(gives_up_lost);
+    open_world_that(rule);
     wish.seating.shards[0] = pair(1, 2);
     wish.seating.shards[1] = pair(5, NODE_NONE);
     wish_begin(&wish, 1, 2, PATIENCE_MS);
     wait_for(&wish);
     REQUIRE(wish.seating.result == Q_OK);
     world_crash(&world, 5, 0);
+    root_run_for(&world, 10);
     wish.seating.shards[1] = pair(3, NODE_NONE);
     wish.seating.leaving = 5;
     wish_begin(&wish, 1, 2, 4 * DEAD_MS);
@@ -169,8 +175,33 @@ static int leave_lost_shard(bool gives_up_lost)
 
 TEST(a_shard_that_only_a_dead_node_had_begins_empty_only_where_that_is_wanted)
 {
-    EXPECT(leave_lost_shard(false) == Q_EUNAVAILABLE);
-    EXPECT(leave_lost_shard(true) == Q_OK);
+    EXPECT(leave_lost_shard(WAITS) == Q_EUNAVAILABLE);
+    EXPECT(leave_lost_shard(GIVES_UP_LOST) == Q_OK);
+    EXPECT(leave_lost_shard(GIVES_UP_NAMED) == Q_OK);
+}
+
+TEST(a_last_replica_that_was_named_alive_is_awaited_until_it_is_named_dead)
+{
+    struct wish wish = {.seating = {.shards = {pair(1, 2), pair(4, NODE_NONE)}}};
+    open_world_that(GIVES_UP_NAMED);
+    wish_begin(&wish, 1, 2, PATIENCE_MS);
+    wait_for(&wish);
+    world_cut(&world, 4, 5, true); /* The replica cannot move. */
+    wish.seating.shards[1] = pair(5, NODE_NONE);
+    wish.seating.leaving = 4;
+    wish_begin(&wish, 1, 2, 3 * DEAD_MS);
+    root_run_for(&world, 500);
+    world_crash(&world, 4, 0);
+    wait_for(&wish);
+    EXPECT(wish.seating.result == Q_EUNAVAILABLE && !has_seats(1, pair(5, NODE_NONE)));
+    const struct node *node = world.places[1].node;
+    EXPECT(leaver_is_needed(node->control, 4, wish.seating.named_at_ms));
+    EXPECT(leaver_awaited_at(node->ctx, cluster_map_node(root_map(&world), 4)->peer.text) == 4);
+
+    wish_begin(&wish, 1, 2, PATIENCE_MS);
+    wait_for(&wish);
+    EXPECT(wish.seating.result == Q_OK && has_seats(1, pair(5, NODE_NONE)));
+    world_close(&world);
 }
 
 /* One that is only away may have writes that nobody else has. */
@@ -231,6 +262,7 @@ TEST_MAIN(CASE(members_change_and_so_does_the_number_of_shards),
           CASE(a_node_that_removes_itself_is_told_before_it_stops),
           CASE(a_dead_node_leaves_a_shard_of_two),
           CASE(a_shard_that_only_a_dead_node_had_begins_empty_only_where_that_is_wanted),
+          CASE(a_last_replica_that_was_named_alive_is_awaited_until_it_is_named_dead),
           CASE(who_is_away_is_waited_for_and_the_owner_is_told),
           CASE(two_that_want_different_things_do_not_go_on_for_ever),
           CASE(who_lost_interest_is_not_called))

@@ -1,0 +1,159 @@
+#include "node/control/map/removal.h"
+
+#include "base/err.h"
+#include "base/os/heap.h"
+#include "node/context/context.h"
+#include "node/context/whole_file.h"
+#include "node/control/state.h"
+#include "node/leaderless/shards.h"
+#include "node/raft/groups.h"
+
+#include <stdio.h>
+
+static void explain(const struct node_context *ctx, bool keeps_data, char *out, size_t size)
+{
+    (void)snprintf(out, size,
+                   "this node has left the cluster %016llx: it was node %u, and that number is "
+                   "never used again; its data directory %s, and an empty one can join as a new "
+                   "node (--join)",
+                   (unsigned long long)ctx->identity.cluster_id, ctx->identity.self,
+                   keeps_data ? "may hold leaderless writes that no other node has (see Data set "
+                                "aside in docs/guide/recovery.md)"
+                              : "may be deleted");
+}
+
+static int store(struct node_context *ctx, bool keeps_data)
+{
+    const struct cluster_map *map = ctx->view.map;
+    struct removal removal = {
+        .cluster_id = ctx->identity.cluster_id,
+        .nonce = ctx->identity.nonce,
+        .keeps_data = keeps_data,
+        /* A node that took part in its removal must not undo it by joining again. */
+        .awaits_invite = ctx->options.invited_only || ctx->has_seen_removal,
+    };
+    for (size_t i = 0; i < map->node_count && map->cluster_version >= CLUSTER_VERSION_5; i++) {
+        const struct cluster_node *member = &map->nodes[i];
+        if (member->state == CLUSTER_NODE_NORMAL && removal.member_count < REMOVAL_MEMBERS_MAX &&
+            strcmp(member->peer.text, ctx->options.self) != 0) {
+            removal.members[removal.member_count++] = member->peer;
+        }
+    }
+    return removal_store(ctx->files, &removal);
+}
+
+/* ---- what a new map would delete ---- */
+
+/* Whether a reshard has ended with a seal in [first, last]. Seals are map versions. */
+static bool has_resharded(const struct cluster_map *map, uint64_t first, uint64_t last)
+{
+    for (size_t i = 0; i < map->keyspace_count && first != 0; i++) {
+        if (map->keyspaces[i].filled >= first && map->keyspaces[i].filled <= last) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool may_hold_unique_writes(const struct leaderless_replica *replica, bool counts_partial)
+{
+    const struct cluster_map *map = replica->ctx->view.map;
+    const struct replica_life *life = &replica->life;
+    if (replica_life_is_retired(life) || has_resharded(map, life->sealed, life->sealed)) {
+        return false;
+    }
+    return replica->last > 0 && (counts_partial || replica_life_has_state(life) ||
+                                 has_resharded(map, life->filled, UINT64_MAX));
+}
+
+/* A node that is still a member goes on while any leaderless shard needs it. */
+static bool loses_data(const struct control *control, bool is_member)
+{
+    bool loses = false;
+    for (size_t i = 0; i < groups_route_count(control->groups); i++) {
+        const struct leaderless_replica *replica = groups_route_at(control->groups, i)->leaderless;
+        if (replica == NULL) {
+            continue;
+        }
+        if (is_member && groups_keeps_replica(control->ctx, replica->group)) {
+            return false;
+        }
+        loses = loses || may_hold_unique_writes(replica, !is_member);
+    }
+    return loses;
+}
+
+/* ---- the interface ---- */
+
+int removal_start(struct control *control, char *error, size_t error_size)
+{
+    struct node_context *ctx = control->ctx;
+    struct removal removal = {.awaits_invite = true}; /* Stands in for a damaged file. */
+    const int err = ctx->options.is_in_jar ? Q_ENOTFOUND : removal_load(ctx->files, &removal);
+    if (err == Q_ENOTFOUND) {
+        return Q_OK;
+    }
+    if (err != Q_OK && err != Q_ECORRUPT) {
+        (void)snprintf(error, error_size,
+                       "the file " REMOVAL_PATH " of the data directory cannot be read: %s",
+                       err_text(err));
+        return err;
+    }
+    if (removal.nonce == ctx->identity.nonce && removal.cluster_id == ctx->identity.cluster_id) {
+        explain(ctx, removal.keeps_data, error, error_size);
+        return Q_EGONE;
+    }
+    if (ctx->identity.cluster_id != 0 || !ctx->options.starts_over) {
+        return Q_OK;
+    }
+    control->removal = heap_alloc(sizeof removal);
+    *control->removal = removal;
+    ctx->options.never_founds = true;
+    if (removal.awaits_invite) {
+        ctx->options.await_invite = true;
+        ctx->options.address_count = 0;
+        ctx->options.contact_count = 0;
+    }
+    return Q_OK;
+}
+
+bool removal_follow_map(struct control *control)
+{
+    struct node_context *ctx = control->ctx;
+    const struct cluster_node *self = cluster_map_node(ctx->view.map, ctx->self);
+    const bool is_member = self != NULL && self->nonce == ctx->identity.nonce;
+    /* A shard can drop a silent node long before it has left the map. */
+    if (is_member && !(ctx->options.starts_over && self->state == CLUSTER_NODE_REMOVING)) {
+        return false;
+    }
+    const bool keeps_data = loses_data(control, is_member);
+    if (!keeps_data && (is_member || !ctx->options.starts_over)) {
+        return false;
+    }
+    char text[512] = "storing the file " REMOVAL_PATH " failed";
+    const int err = store(ctx, keeps_data);
+    if (err == Q_OK) {
+        explain(ctx, keeps_data, text, sizeof text);
+    }
+    node_fail(ctx, err == Q_OK ? Q_EGONE : err, "%s", text);
+    return true;
+}
+
+int removal_note_expelled(struct node_context *ctx)
+{
+    return ctx->options.starts_over ? store(ctx, true) : Q_OK;
+}
+
+void removal_end(struct control *control)
+{
+    if (control->removal != NULL) {
+        (void)whole_file_remove(control->ctx->files, REMOVAL_PATH); /* A member ignores it. */
+        heap_free(control->removal);
+        control->removal = NULL;
+    }
+}
+
+bool node_awaits_invite(const struct node_context *ctx)
+{
+    return ctx->options.await_invite;
+}

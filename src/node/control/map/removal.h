@@ -1,0 +1,54 @@
+/* A node's own removal from its cluster, stored in the file `removed` (decision 0152).
+ *
+ * The node writes the file in place of the map that removes it, and fails with Q_EGONE. So its
+ * replicas and its last map still fit together, and `quorate recover` can open them.
+ *
+ * With node_options.starts_over, the owner of the directory then deletes or sets aside everything
+ * but that file, and starts the node again. It finds the file, and founds no cluster. Other nodes
+ * write the file only if they keep data, and stay stopped.
+ */
+#ifndef Q_NODE_CONTROL_MAP_REMOVAL_H
+#define Q_NODE_CONTROL_MAP_REMOVAL_H
+
+#include "core/cluster/genesis.h"
+#include "node/parts.h"
+#include "store/file.h"
+
+#define REMOVAL_PATH        "removed"
+#define REMOVAL_PATH_NEW    "removed.new"
+#define REMOVAL_MEMBERS_MAX 5
+
+struct removal {
+    uint64_t cluster_id;
+    uint64_t nonce;     /* Of the directory that was removed. */
+    bool keeps_data;    /* It may hold writes that no other node has. */
+    bool awaits_invite; /* Otherwise the emptied node asks to join again. */
+    /* Who is told of data that is set aside; empty before cluster version 5. */
+    uint8_t member_count;
+    struct cluster_address members[REMOVAL_MEMBERS_MAX];
+};
+
+/* False: the file's body is malformed. */
+bool removal_decode(struct bytes body, struct removal *out_removal);
+/* Q_OK; Q_ENOTFOUND; Q_ECORRUPT; Q_EIO. */
+int removal_load(struct files *files, struct removal *out_removal);
+/* Durable when it returns Q_OK. Q_EIO, Q_ENOSPC. */
+int removal_store(struct files *files, const struct removal *removal);
+/* True if the directory has the file, and still holds the node that it names. */
+bool removal_is_pending(struct files *files, struct removal *out_removal);
+
+/* At a start, after the identity is loaded. Q_EGONE with a text if the removal is pending, or
+ * Q_EIO. In an emptied directory, it overrides the options by which the node would found a cluster.
+ */
+int removal_start(struct control *control, char *error, size_t error_size);
+/* Call it before a newer map is stored. True: the node has failed, and must not store that map. */
+bool removal_follow_map(struct control *control);
+/* The node is out of its cluster, and has handed nothing over. Does nothing without starts_over.
+ * Q_OK, Q_EIO, Q_ENOSPC. */
+int removal_note_expelled(struct node_context *ctx);
+/* The emptied node is a member again. */
+void removal_end(struct control *control);
+/* By its options, or because of a stored removal. */
+bool node_awaits_invite(const struct node_context *ctx);
+
+#endif

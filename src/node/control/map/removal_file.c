@@ -1,0 +1,77 @@
+/* The file `removed`: docs/formats/identity.md. */
+#include "base/check.h"
+#include "base/err.h"
+#include "node/context/identity.h"
+#include "node/context/whole_file.h"
+#include "node/control/map/removal.h"
+#include "node/links/join_message.h"
+
+#define KEEPS_DATA    1U
+#define AWAITS_INVITE 2U
+#define BODY_SIZE_MAX (18 + (size_t)REMOVAL_MEMBERS_MAX * WHO_SIZE_MAX)
+
+static const uint8_t magic[8] = {'Q', 'R', 'T', 'R', 'E', 'M', 'O', 'V'};
+
+static const struct whole_file kind = {.path = REMOVAL_PATH,
+                                       .path_new = REMOVAL_PATH_NEW,
+                                       .magic = magic,
+                                       .version = 1,
+                                       .body_max = BODY_SIZE_MAX};
+
+bool removal_decode(struct bytes body, struct removal *out_removal)
+{
+    struct reader r = reader_of(body);
+    struct removal removal = {.cluster_id = read_u64(&r)};
+    removal.nonce = read_u64(&r);
+    const uint8_t flags = read_u8(&r);
+    removal.keeps_data = (flags & KEEPS_DATA) != 0;
+    removal.awaits_invite = (flags & AWAITS_INVITE) != 0;
+    removal.member_count = read_u8(&r);
+    if (flags > (KEEPS_DATA | AWAITS_INVITE) || removal.member_count > REMOVAL_MEMBERS_MAX) {
+        return false;
+    }
+    for (size_t i = 0; i < removal.member_count; i++) {
+        const struct bytes address = read_bytes(&r, read_u16(&r));
+        r.failed = r.failed || cluster_address_set(&removal.members[i], address) != Q_OK;
+    }
+    if (!reader_is_done(&r) || removal.cluster_id == 0) {
+        return false;
+    }
+    *out_removal = removal;
+    return true;
+}
+
+int removal_load(struct files *files, struct removal *out_removal)
+{
+    struct buf body = {0};
+    uint16_t version = 0;
+    int err = whole_file_load(&kind, files, &body, &version);
+    if (err == Q_OK && !removal_decode(buf_bytes(&body), out_removal)) {
+        err = Q_ECORRUPT;
+    }
+    buf_deinit(&body);
+    return err;
+}
+
+int removal_store(struct files *files, const struct removal *removal)
+{
+    uint8_t body[BODY_SIZE_MAX];
+    struct writer w = writer_of(body, sizeof body);
+    write_u64(&w, removal->cluster_id);
+    write_u64(&w, removal->nonce);
+    write_u8(&w, (uint8_t)((removal->keeps_data ? KEEPS_DATA : 0) |
+                           (removal->awaits_invite ? AWAITS_INVITE : 0)));
+    write_u8(&w, removal->member_count);
+    for (size_t i = 0; i < removal->member_count; i++) {
+        join_who_write(&w, &removal->members[i]);
+    }
+    Q_CHECK(!w.failed);
+    return whole_file_store(&kind, files, bytes_of(body, writer_size(&w)));
+}
+
+bool removal_is_pending(struct files *files, struct removal *out_removal)
+{
+    struct identity identity;
+    return removal_load(files, out_removal) == Q_OK && identity_load(files, &identity) == Q_OK &&
+           identity.nonce == out_removal->nonce && identity.cluster_id == out_removal->cluster_id;
+}

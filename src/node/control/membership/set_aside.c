@@ -1,0 +1,152 @@
+#include "node/control/membership/set_aside.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "base/os/heap.h"
+#include "node/context/context.h"
+#include "node/control/map/removal.h"
+#include "node/control/membership/private.h"
+#include "node/control/state.h"
+#include "node/links/nonmembers.h"
+#include "node/links/peers.h"
+#include "node/raft/group_status.h"
+
+#define OWN_NOTICE UINT64_MAX /* As `until_ms`. */
+
+struct set_aside_entry {
+    struct set_aside notice;
+    uint64_t until_ms;
+};
+
+static bool is_control(uint8_t byte)
+{
+    return byte < ' ' || byte == 0x7f;
+}
+
+/* Adds or renews the entry of the notice's holder. */
+static void put(struct set_asides *all, const struct set_aside *notice, uint64_t until_ms)
+{
+    size_t place = 0;
+    while (place < all->count &&
+           cluster_address_compare(&all->entries[place].notice.holder, &notice->holder) != 0) {
+        place++;
+    }
+    if (place == CLUSTER_NODES_MAX) {
+        return;
+    }
+    if (place == all->count) {
+        all->entries = heap_realloc(all->entries, ++all->count * sizeof *all->entries);
+    }
+    all->entries[place] = (struct set_aside_entry){*notice, until_ms};
+}
+
+static void drop_expired(struct set_asides *all, uint64_t now_ms)
+{
+    for (size_t i = all->count; i > 0; i--) {
+        if (all->entries[i - 1].until_ms <= now_ms) {
+            all->entries[i - 1] = all->entries[--all->count];
+        }
+    }
+}
+
+static void announce(struct control *control, const struct set_aside *notice)
+{
+    uint8_t bytes[SET_ASIDE_ENCODED_MAX];
+    struct writer w = writer_of(bytes, sizeof bytes);
+    set_aside_write(&w, notice);
+    Q_CHECK(!w.failed);
+    const struct bytes body = bytes_of(bytes, writer_size(&w));
+    const struct removal *removal = control->removal;
+    if (!control->ctx->booted) {
+        for (size_t i = 0; removal != NULL && i < removal->member_count; i++) {
+            nonmembers_tell(control->links, &removal->members[i], PEER_SET_ASIDE, body);
+        }
+        return;
+    }
+    const bool may_send =
+        node_has_version(control->ctx, CLUSTER_VERSION_5) && node_takes_part(control->groups);
+    for (size_t i = 0; may_send && i < links_peer_count(control->links); i++) {
+        const node_id to = links_peer_at(control->links, i)->id;
+        struct buf *out = links_send_begin(control->links, to, PEER_SET_ASIDE);
+        if (out != NULL) {
+            buf_append(out, body);
+            links_send_end(control->links, to);
+        }
+    }
+}
+
+void set_aside_write(struct writer *w, const struct set_aside *notice)
+{
+    const struct bytes path = bytes_of_text(notice->path);
+    write_u32(w, notice->count);
+    join_who_write(w, &notice->holder);
+    write_u16(w, (uint16_t)path.size);
+    write_bytes(w, path);
+}
+
+bool set_aside_read(struct reader *r, struct set_aside *out_notice)
+{
+    *out_notice = (struct set_aside){.count = read_u32(r)};
+    const struct bytes holder = read_bytes(r, read_u16(r));
+    const struct bytes path = read_bytes(r, read_u16(r));
+    bool is_valid = reader_is_done(r) && out_notice->count > 0 && path.size < SET_ASIDE_PATH_SIZE &&
+                    cluster_address_set(&out_notice->holder, holder) == Q_OK;
+    for (size_t i = 0; i < path.size && is_valid; i++) {
+        out_notice->path[i] = (char)path.data[i];
+        is_valid = !is_control(path.data[i]);
+    }
+    return is_valid;
+}
+
+void node_note_set_aside(struct control *control, uint32_t count, const char *newest_path)
+{
+    struct set_aside notice = {.count = count};
+    const int err = cluster_address_set(&notice.holder, bytes_of_text(control->ctx->options.self));
+    Q_CHECK(err == Q_OK); /* node_start has checked it. */
+    for (size_t i = 0; i + 1 < sizeof notice.path && newest_path[i] != '\0'; i++) {
+        notice.path[i] = (char)(is_control((uint8_t)newest_path[i]) ? '?' : newest_path[i]);
+    }
+    put(&control->membership->set_asides, &notice, count > 0 ? OWN_NOTICE : 0);
+    drop_expired(&control->membership->set_asides, control->ctx->now_ms);
+}
+
+const struct set_aside *node_set_aside_at(const struct control *control, size_t place)
+{
+    const struct set_asides *all = &control->membership->set_asides;
+    return place < all->count ? &all->entries[place].notice : NULL;
+}
+
+void set_aside_receive(struct control *control, uint64_t cluster_id, struct reader *r)
+{
+    const struct node_context *ctx = control->ctx;
+    struct set_aside notice;
+    if (!ctx->booted || (cluster_id != 0 && cluster_id != node_cluster_id(ctx)) ||
+        !set_aside_read(r, &notice) || strcmp(notice.holder.text, ctx->options.self) == 0) {
+        return;
+    }
+    put(&control->membership->set_asides, &notice, ctx->now_ms + SET_ASIDE_VALID_MS);
+    if (cluster_id == 0) {
+        announce(control, &notice);
+    }
+}
+
+void set_aside_tick(struct control *control)
+{
+    struct set_asides *all = &control->membership->set_asides;
+    if (control->ctx->now_ms < set_aside_deadline(control)) {
+        return;
+    }
+    all->due_at_ms = control->ctx->now_ms + SET_ASIDE_EVERY_MS;
+    drop_expired(all, control->ctx->now_ms);
+    for (size_t i = 0; i < all->count; i++) {
+        if (all->entries[i].until_ms == OWN_NOTICE) {
+            announce(control, &all->entries[i].notice);
+        }
+    }
+}
+
+uint64_t set_aside_deadline(const struct control *control)
+{
+    const struct set_asides *all = &control->membership->set_asides;
+    return all->count > 0 ? all->due_at_ms : UINT64_MAX;
+}

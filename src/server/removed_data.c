@@ -1,0 +1,133 @@
+#include "server/removed_data.h"
+
+#include "base/err.h"
+#include "base/os/log.h"
+#include "node/context/data_version.h"
+#include "node/context/whole_file.h"
+#include "node/control/map/removal.h"
+#include "node/control/membership/set_aside.h"
+#include "server/aside_directory.h"
+#include "server/data_directory.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#define MOVING_NAME ASIDE_REMOVED ASIDE_MOVING
+
+static void moving_path(const char *directory, char out[PATH_MAX])
+{
+    (void)snprintf(out, PATH_MAX, "%s/" MOVING_NAME, directory);
+}
+
+/* Makes the moved files a data directory of their own, on which no node starts. */
+static int complete(struct files *files, const char *moving, const struct removal *removal)
+{
+    struct files *aside = os_files_new(moving);
+    uint16_t version = 0;
+    int err = aside != NULL ? data_version_load(files, &version) : Q_EIO;
+    err = err == Q_OK ? data_version_raise(aside, version) : err;
+    err = err == Q_OK ? removal_store(aside, removal) : err;
+    os_files_free(aside);
+    return err;
+}
+
+/* The emptied node may be added to a cluster of any version. */
+static int reset_version(struct files *files)
+{
+    char text[32];
+    (void)snprintf(text, sizeof text, DATA_VERSION_FORMAT, CLUSTER_VERSION_1);
+    return whole_file_replace(files, DATA_VERSION_PATH, DATA_VERSION_PATH_NEW, bytes_of_text(text));
+}
+
+/* Every step may be repeated. The last one ends the pending state. */
+static int clear(const char *directory, struct files *files)
+{
+    char moving[PATH_MAX];
+    char name[ASIDE_NAME_SIZE];
+    struct removal removal;
+    moving_path(directory, moving);
+    int err = removal_load(files, &removal);
+    if (err != Q_OK) {
+        return err;
+    }
+    if (!aside_directory_fill(directory, ASIDE_REMOVED)) {
+        return errno == ENOSPC ? Q_ENOSPC : Q_EIO;
+    }
+    err = complete(files, moving, &removal);
+    err = err == Q_OK ? reset_version(files) : err;
+    if (err != Q_OK) {
+        return err;
+    }
+    if (!removal.keeps_data) {
+        log_event(LOG_WARN, "starting_over", "data=\"%s\" reason=\"%s\"", directory,
+                  "this node has left the cluster: its data is deleted, and it can be added again");
+        return data_directory_remove(moving);
+    }
+    if (!aside_directory_commit(directory, ASIDE_REMOVED, name)) {
+        return Q_EIO;
+    }
+    log_event(LOG_WARN, "starting_over", "data=\"%s/%s\" reason=\"%s\"", directory, name,
+              "this node was removed before it handed over its data, which is set aside there");
+    return Q_OK;
+}
+
+bool removed_data_is_pending(const char *directory)
+{
+    char moving[PATH_MAX];
+    struct removal removal;
+    moving_path(directory, moving);
+    struct files *files = os_files_new(directory);
+    const bool is_pending =
+        files != NULL && (access(moving, F_OK) == 0 || removal_is_pending(files, &removal));
+    os_files_free(files);
+    return is_pending;
+}
+
+int removed_data_clear(const char *directory, char *error, size_t error_size)
+{
+    if (!removed_data_is_pending(directory)) {
+        return Q_OK;
+    }
+    struct data_directory lock;
+    int err = data_directory_open(directory, &lock, error, error_size);
+    if (err != Q_OK) {
+        return err;
+    }
+    struct files *files = os_files_new(directory);
+    err = files != NULL ? clear(directory, files) : Q_EIO;
+    if (err != Q_OK) {
+        (void)snprintf(error, error_size,
+                       "this node was removed from its cluster, but its files cannot be moved to "
+                       "%s/" MOVING_NAME ": %s",
+                       directory, err_text(err));
+        log_event(LOG_ERROR, "start_over_failed", "data=\"%s\" reason=\"%s\"", directory,
+                  err_text(err));
+    }
+    os_files_free(files);
+    data_directory_close(&lock);
+    return err;
+}
+
+bool removed_data_report(const char *directory, struct control *control)
+{
+    char real[PATH_MAX];
+    char path[PATH_MAX + ASIDE_NAME_SIZE];
+    char prefix[PATH_MAX + ASIDE_NAME_SIZE];
+    if (realpath(directory, real) == NULL) {
+        return false;
+    }
+    (void)snprintf(path, sizeof path, "%s/..", real);
+    (void)snprintf(prefix, sizeof prefix, "%s." ASIDE_REMOVED, strrchr(real, '/') + 1);
+    /* --auto-join also keeps directories that have handed over everything. They lack the file. */
+    const struct aside_list beside = aside_directory_list(path, prefix, REMOVAL_PATH);
+    const struct aside_list inside = aside_directory_list(real, ASIDE_REMOVED, REMOVAL_PATH);
+    const bool is_inside = inside.newest > beside.newest;
+    (void)snprintf(path, sizeof path, "%s%c" ASIDE_REMOVED "%" PRId64, real, is_inside ? '/' : '.',
+                   is_inside ? inside.newest : beside.newest);
+    node_note_set_aside(control, inside.count + beside.count, path);
+    return inside.count + beside.count > 0;
+}

@@ -1,0 +1,206 @@
+#!/usr/bin/python3
+# takes: 40 s
+# time limit: 600 s
+"""Removals in `sharded` and `partitioned`: the last replica, data set aside, and restarts."""
+import concurrent.futures
+import os
+import pathlib
+import re
+import shutil
+import time
+
+from view_cluster import SETTLE_S, Client, Partitioned, Sharded, host_of
+
+from harness import (QUORATE, ROOT, Process, case, contains, equal, expect, free_base_port, main,
+                     new_directory, run, wait_until)
+
+SILENCE_S = 4.5  # Longer than both profiles wait for a silent node.
+
+
+def filled(cluster):
+    cluster.form()
+    client = Client(cluster)
+    keys = client.fill(1, 20)
+    for node in cluster.first:
+        client.read_back(node, keys)
+    return client, keys
+
+
+def native_address(cluster, node):
+    return f"{host_of(node)}:{cluster.port + 1}"
+
+
+def tool(cluster, node, *words):
+    return run([QUORATE, *words, "--http", native_address(cluster, node)])[1]
+
+
+def set_aside(cluster, node):
+    return sorted((cluster.directory / f"data{node}").glob("removed-*"))
+
+
+def wait_until_idle(cluster, node):
+    wait_until(lambda: "waiting to be invited" in cluster.native(node, "/status")["waiting_for"],
+               SETTLE_S, f"node {node} is idle")
+
+
+def copy_back(cluster, aside):
+    """Runs the manual's commands, on free ports."""
+    page = (ROOT / "docs/guide/recovery.md").read_text()
+    script = re.search(r"## Data set aside.*?```bash\n(.*?)```", page, re.S).group(1)
+    base = free_base_port(1)
+    script = re.sub(r":758(\d)", lambda port: f":{base + int(port.group(1))}", script)
+    directory = new_directory()
+    (directory / "quorate").symlink_to(pathlib.Path(QUORATE).resolve())
+    shell = Process(["bash", "-ec", f"trap 'kill $! || :; wait' EXIT\n{script}echo copied >&2"],
+                    directory, "copy", cwd=directory,
+                    env={"PATH": f"{directory}:{os.environ['PATH']}", "ASIDE": str(aside),
+                         "KEYSPACE": cluster.profile, "CLUSTER": native_address(cluster, 1)})
+    wait_until(lambda: not shell.is_running(), 3 * SETTLE_S, "the commands end")
+    contains(shell.stderr(), "copied")
+
+
+def stop_during_removal(cluster):
+    """Node 5 is alone in its partition, and stops while its removal waits for node 4."""
+    def is_resharding():
+        return any(each.get("reshard") for each in cluster.native(5, "/status")["keyspaces"])
+    cluster.kill(4)
+    pool = concurrent.futures.ThreadPoolExecutor(1)
+    removal = pool.submit(cluster.remove, 1, 5)
+    pool.shutdown(wait=False)
+    wait_until(is_resharding, SETTLE_S, "node 5 knows of the reshard")
+    time.sleep(0.5)  # For its answer to node 1.
+    cluster.kill(5)
+    return removal
+
+
+@case("partitioned: a node that restarts during its removal still hands over its partition")
+def restarts_during_removal():
+    with Partitioned(range(1, 6), 2) as cluster:
+        client, keys = filled(cluster)
+        stop_during_removal(cluster)
+        time.sleep(SILENCE_S)
+        cluster.start(4)
+        cluster.start(5)
+        cluster.wait_until_stable(range(1, 5))
+        client.read_back(1, keys)
+        wait_until_idle(cluster, 5)
+        equal(set_aside(cluster, 5), [])
+
+
+@case("partitioned: a second removal gives up a node that died during the first", long_only=True)
+def second_removal():
+    with Partitioned(range(1, 6), 2) as cluster:
+        _, keys = filled(cluster)
+        removal = stop_during_removal(cluster)
+        cluster.start(4)
+        status, answer = removal.result()
+        equal(status, 503)
+        contains(answer["error"], cluster.address(5))
+        equal(cluster.remove(2, 5), (200, {"msg": "success", "number_of_partitions": 2}))
+        Client(cluster).read_back(1, [key for key in keys if keys[key] != 2])
+
+
+@case("partitioned: a node removed while dead sets its keys aside, and the manual gets them back")
+def keys_come_back():
+    with Partitioned(range(1, 4), 1) as cluster:
+        _, keys = filled(cluster)
+        rewritten, missing, *_ = (key for key in keys if keys[key] == 2)
+        cluster.kill(3)
+        equal(cluster.remove(1, 3)[0], 200)
+        cluster.start(3)
+        wait_until_idle(cluster, 3)
+        (aside,) = set_aside(cluster, 3)
+        for node in (1, 3):
+            wait_until(lambda n=node: str(aside) in tool(cluster, n, "status"), SETTLE_S,
+                       f"status at node {node} names the directory")
+            contains(tool(cluster, node, "doctor"), str(aside))
+
+        equal(cluster.add(1, 3)[0], 200)
+        client = Client(cluster)
+        equal(client.ask(3, "GET", missing)[0], 404, "the data does not rejoin")
+        client.ask(1, "PUT", rewritten, value="newer")
+        copy_back(cluster, aside)
+        client.read_back(2, set(keys) - {rewritten})
+        equal(client.ask(2, "GET", rewritten)[1]["value"], "newer")
+        shutil.rmtree(aside)
+        wait_until(lambda: cluster.native(3, "/status")["set_aside"] == [], SETTLE_S,
+                   "the report ends")
+
+
+@case("sharded: the last complete replica is not evicted for an empty node")
+def empty_node_is_no_replica():
+    with Sharded(range(1, 5), 2) as cluster:
+        client, keys = filled(cluster)
+        cluster.start(5)
+        cluster.wait_until_stable(range(1, 6))
+        cluster.kill(3, 4)
+        cluster.start(3, is_empty=True)
+        time.sleep(SILENCE_S)
+        wait_until(lambda: cluster.view(1) == [1, 2, 3, 5], SETTLE_S, "the empty node is listed")
+        for status, answer in (cluster.reshard(1, 1), cluster.add_member(1, 2, 5)):
+            equal(status, 503)
+            contains(answer["error"], cluster.address(4))
+        cluster.start(4)
+        client.read_back(3, keys)
+
+
+@case("sharded: a silent replica is evicted only if it is in the way, and then keeps its writes",
+      long_only=True)
+def eviction():
+    with Sharded(range(1, 7), 2) as cluster:
+        client, keys = filled(cluster)
+        key = next(key for key in keys if keys[key] == 2)
+        client.ask(4, "DELETE", key)
+        equal(client.ask(6, "GET", key)[0], 404)
+        cluster.kill(4, 5)
+        client.ask(6, "PUT", key, value=key)
+        cluster.kill(6)
+        cluster.start(4)
+        cluster.start(5)
+        wait_until(lambda: cluster.view(1) == [1, 2, 3, 4, 5], SETTLE_S, "only node 6 is silent")
+        equal(cluster.reshard(1, 2)[0], 200)
+        equal(cluster.groups(1), {1: [1, 2, 3], 2: [4, 5, 6]})
+        equal(cluster.reshard(1, 1)[0], 200)
+        equal(cluster.groups(1), {1: [1, 2, 3, 4, 5]})
+        cluster.start(6)
+        cluster.wait_until_stable(range(1, 7))
+        equal(Client(cluster).ask(6, "GET", key)[0], 404)
+        (aside,) = set_aside(cluster, 6)
+        wait_until(lambda: str(aside) in tool(cluster, 1, "doctor"), SETTLE_S, "doctor reports it")
+        copy_back(cluster, aside)
+        Client(cluster).read_back(1, keys)
+
+
+def expect_founders_to_stay_idle(cluster, seat):
+    client, keys = filled(cluster)
+    for node in (3, 4):
+        cluster.start(node)
+        wait_until(lambda n=node: seat(n)[0] == 200, SETTLE_S, f"node {node} is added")
+    for node in (1, 2):
+        equal(cluster.remove(3, node)[0], 200)
+        wait_until_idle(cluster, node)
+        equal(set_aside(cluster, node), [])
+    cluster.kill(1, 2)
+    for node in (1, 2):
+        cluster.start(node)
+    for node in (1, 2):
+        wait_until_idle(cluster, node)
+    expect(cluster.key(1, "PUT", "late", None, value="late")[0] >= 400, "an idle node took a write")
+    expect(cluster.add(3, 1)[0] in (200, 201), "node 1 is added again")
+    client.read_back(1, keys)
+
+
+@case("partitioned: removed founders stay idle after a restart, and can be added again")
+def partitioned_founders():
+    with Partitioned((1, 2), 2) as cluster:
+        expect_founders_to_stay_idle(cluster, lambda node: cluster.add(1, node))
+
+
+@case("sharded: deleted founders stay idle after a restart, and can be added again", long_only=True)
+def sharded_founders():
+    with Sharded((1, 2), 1) as cluster:
+        expect_founders_to_stay_idle(cluster, lambda node: cluster.add_member(1, 1, node))
+
+
+if __name__ == "__main__":
+    main()

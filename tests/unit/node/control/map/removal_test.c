@@ -1,0 +1,177 @@
+/* A removed node stores its removal, keeps what it has not handed over, and reports that. */
+#include "base/err.h"
+#include "harness/loose_world.h"
+#include "harness/node_inside.h"
+#include "harness/rescue_world.h"
+#include "node/control/map/removal.h"
+#include "node/control/map/root.h"
+#include "node/control/membership/set_aside.h"
+
+#include <stdio.h>
+
+#define PATIENCE_MS 30000
+
+static node_id leaver;
+static node_id other;
+static struct removal removal;
+
+static void tweak(const struct world_place *place, struct node_options *options)
+{
+    (void)place;
+    options->starts_over = true;
+    options->resume_alone = true;
+    options->dead_after_ms = 1000;
+}
+
+static void begin(void)
+{
+    loose_open_tweaked(4, 2, tweak);
+    const struct cluster_shard *shard = cluster_map_shard(root_map(&world), loose_shard());
+    leaver = shard->replicas.nodes[0];
+    other = shard->replicas.nodes[1];
+    world.places[leaver].may_fail = true;
+    loose_set(other, LEVEL_ALL, "k", "shared");
+}
+
+static void ask_for_removal(void)
+{
+    const struct cluster_command command = {.kind = CLUSTER_COMMAND_STATE,
+                                            .made_for =
+                                                cluster_map_node(root_map(&world), leaver)->changed,
+                                            .node = {.id = leaver, .state = CLUSTER_NODE_REMOVING}};
+    REQUIRE(root_change(&world, other, &command) == Q_OK);
+}
+
+static void wait_for_removal(void)
+{
+    for (int i = 0; i < PATIENCE_MS && loose_node(leaver)->ctx->failure == Q_OK; i++) {
+        root_step(&world);
+    }
+    REQUIRE(loose_node(leaver)->ctx->failure == Q_EGONE);
+    world_crash(&world, leaver, 0);
+    REQUIRE(removal_is_pending(world.places[leaver].files, &removal));
+    char error[512] = "";
+    REQUIRE(world_try_start(&world, leaver, error, sizeof error) == Q_EGONE);
+}
+
+/* The node takes a write while it is cut off, and its shard goes on without it. */
+static void drop_while_cut_off(void)
+{
+    loose_cut_off(leaver, true);
+    loose_set(leaver, LEVEL_ONE, "k", "unique");
+    root_run_for(&world, 2000);
+    ask_for_removal();
+    for (int i = 0; i < PATIENCE_MS && cluster_map_node_load(root_map(&world), leaver) > 0; i++) {
+        root_step(&world);
+    }
+    REQUIRE(cluster_map_node_load(root_map(&world), leaver) == 0);
+}
+
+static void restart_empty(void)
+{
+    world_wipe(&world, leaver);
+    REQUIRE(removal_store(world.places[leaver].files, &removal) == Q_OK);
+    root_start(&world, leaver);
+}
+
+static void expect_recoverable(void)
+{
+    struct rescue_case rescue;
+    rescue_case_open(&rescue, &world, &leaver, 1);
+    rescue_case_apply(&rescue, &world, leaver);
+    rescue_case_close(&rescue);
+    root_start(&world, leaver);
+    world_run_for(&world, 4000); /* A member that was told to stop would fail the case. */
+    REQUIRE(loose_holds(leaver, LEVEL_ONE, "k", "unique"));
+    REQUIRE(loose_holds(other, LEVEL_ONE, "k", "shared"));
+}
+
+TEST(a_node_that_has_handed_over_keeps_nothing_and_awaits_an_invitation)
+{
+    begin();
+    ask_for_removal();
+    wait_for_removal();
+    EXPECT(!removal.keeps_data && removal.awaits_invite);
+    restart_empty();
+    EXPECT(node_awaits_invite(loose_node(leaver)->ctx));
+    EXPECT(!removal_is_pending(world.places[leaver].files, &removal));
+    loose_close();
+}
+
+TEST(a_node_removed_while_cut_off_keeps_its_writes)
+{
+    begin();
+    drop_while_cut_off();
+    root_run_for(&world, 2000);
+    loose_cut_off(leaver, false);
+    wait_for_removal();
+    EXPECT(!removal.awaits_invite);
+    EXPECT(removal.keeps_data);
+    expect_recoverable();
+    loose_close();
+}
+
+TEST(a_map_that_drops_only_its_replica_deletes_nothing)
+{
+    begin();
+    drop_while_cut_off();
+    REQUIRE(cluster_map_node(root_map(&world), leaver) != NULL);
+    view_take(&loose_node(leaver)->ctx->view, root_map(&world));
+    root_map_is_newer(loose_node(leaver)->control);
+    wait_for_removal();
+    loose_cut_off(leaver, false);
+    EXPECT(removal.keeps_data);
+    expect_recoverable();
+    loose_close();
+}
+
+TEST(members_report_the_data_of_an_idle_node_until_it_is_deleted)
+{
+    begin();
+    ask_for_removal();
+    wait_for_removal();
+    removal.member_count = 1; /* That member tells the others. */
+    restart_empty();
+    node_note_set_aside(loose_node(leaver)->control, 2, "/data/\x1bremoved-7");
+    root_run_for(&world, (uint64_t)2 * SET_ASIDE_VALID_MS);
+    for (node_id id = 1; id <= 4; id++) {
+        const struct set_aside *notice = node_set_aside_at(loose_node(id)->control, 0);
+        REQUIRE(notice != NULL && node_set_aside_at(loose_node(id)->control, 1) == NULL);
+        EXPECT(notice->count == 2 && strcmp(notice->path, "/data/?removed-7") == 0);
+    }
+    node_note_set_aside(loose_node(leaver)->control, 0, "");
+    root_run_for(&world, SET_ASIDE_VALID_MS + 2 * SET_ASIDE_EVERY_MS);
+    for (node_id id = 1; id <= 4; id++) {
+        EXPECT(node_set_aside_at(loose_node(id)->control, 0) == NULL);
+    }
+    loose_close();
+}
+
+TEST(random_notices_are_read_back_and_truncated_ones_refused)
+{
+    struct prng prng;
+    prng_init(&prng, 1);
+    for (int round = 0; round < 200; round++) {
+        struct set_aside notice = {.count = (uint32_t)prng_between(&prng, 1, UINT32_MAX)};
+        (void)snprintf(notice.holder.text, sizeof notice.holder.text, "n:%d", round + 1);
+        for (size_t i = prng_below(&prng, SET_ASIDE_PATH_SIZE); i > 0; i--) {
+            notice.path[i - 1] = (char)prng_between(&prng, ' ', '~');
+        }
+        uint8_t bytes[SET_ASIDE_ENCODED_MAX];
+        struct writer w = writer_of(bytes, sizeof bytes);
+        set_aside_write(&w, &notice);
+        struct set_aside back;
+        struct reader r = reader_of(bytes_of(bytes, writer_size(&w)));
+        EXPECT(set_aside_read(&r, &back) && back.count == notice.count);
+        EXPECT(strcmp(back.path, notice.path) == 0 &&
+               strcmp(back.holder.text, notice.holder.text) == 0);
+        r = reader_of(bytes_of(bytes, prng_below(&prng, writer_size(&w))));
+        EXPECT(!set_aside_read(&r, &back));
+    }
+}
+
+TEST_MAIN(CASE(a_node_that_has_handed_over_keeps_nothing_and_awaits_an_invitation),
+          CASE(a_node_removed_while_cut_off_keeps_its_writes),
+          CASE(a_map_that_drops_only_its_replica_deletes_nothing),
+          CASE(members_report_the_data_of_an_idle_node_until_it_is_deleted),
+          CASE(random_notices_are_read_back_and_truncated_ones_refused))
