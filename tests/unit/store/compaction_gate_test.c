@@ -8,10 +8,11 @@
 #define PATIENT_MS 60000
 #define SMALL      1000
 #define LARGE      (SMALL + 1)
-#define GATE                                                                                       \
-    {                                                                                              \
-        .wait_max_ms = PATIENT_MS, .small_max = SMALL                                              \
-    }
+
+static struct compaction_gate patient_gate(void)
+{
+    return (struct compaction_gate){.wait_max_ms = PATIENT_MS, .small_max = SMALL};
+}
 
 struct compaction {
     struct compaction_gate gate;
@@ -74,7 +75,7 @@ static void finish(struct compaction *compaction)
 
 TEST(a_small_compaction_goes_on_until_a_row_would_make_it_large)
 {
-    struct compaction compaction = {.gate = GATE, .size = SMALL};
+    struct compaction compaction = {.gate = patient_gate(), .size = SMALL};
     start(&compaction);
     require_progress(&compaction);
     compaction_gate_close(&compaction.gate);
@@ -89,7 +90,7 @@ TEST(a_small_compaction_goes_on_until_a_row_would_make_it_large)
 
 TEST(closing_waits_until_a_large_compaction_has_freed_its_memory)
 {
-    struct compaction compaction = {.gate = GATE, .size = LARGE, .closed_rows_max = 200};
+    struct compaction compaction = {.gate = patient_gate(), .size = LARGE, .closed_rows_max = 200};
     start(&compaction);
     require_progress(&compaction);
     compaction_gate_close(&compaction.gate);
@@ -99,7 +100,7 @@ TEST(closing_waits_until_a_large_compaction_has_freed_its_memory)
 
 TEST(a_new_compaction_waits_for_the_gate_and_uses_the_shortest_opening)
 {
-    struct compaction compaction = {.gate = GATE, .size = LARGE, .closed_rows_max = 200};
+    struct compaction compaction = {.gate = patient_gate(), .size = LARGE, .closed_rows_max = 200};
     compaction_gate_close(&compaction.gate);
     start(&compaction);
     require_waiting(&compaction);

@@ -33,20 +33,56 @@ static void forget(void *context)
     (void)context;
 }
 
+#define MIB      ((uint64_t)1024 * 1024)
+#define KEY_SIZE (MIB / 16)
+
+struct scene {
+    struct temporary_directory directory;
+    rocksdb_options_t *options;
+    struct rocks_loader *loader;
+    rocksdb_t *db;
+};
+
+/* With `holds`, compactions begin by themselves and wait for may_compact. Otherwise the database
+ * compacts only when it is told to. */
+static void scene_open_with(struct scene *scene, const struct rocks_settings *settings, bool holds)
+{
+    scene->options = rocksdb_options_create();
+    rocksdb_options_set_create_if_missing(scene->options, 1);
+    rocksdb_options_set_disable_auto_compactions(scene->options, !holds);
+    scene->loader = rocks_loader_new(scene->directory.path, scene->options, settings);
+    if (holds) {
+        rocksdb_options_set_compaction_filter_factory(
+            scene->options,
+            rocksdb_compactionfilterfactory_create(NULL, forget, hold_compaction, name_of));
+    }
+    char *error = NULL;
+    scene->db = rocksdb_open(scene->options, scene->directory.path, &error);
+    REQUIRE(error == NULL);
+}
+
+static void scene_open(struct scene *scene)
+{
+    static const struct flush_urgency URGENT = {.is_urgent = true};
+    scene_open_with(scene, &(struct rocks_settings){.urgency = &URGENT}, false);
+}
+
+static void scene_close(struct scene *scene)
+{
+    rocksdb_close(scene->db);
+    rocks_loader_free(scene->loader);
+    rocksdb_options_destroy(scene->options);
+}
+
 TEST(a_flush_that_blocks_the_event_loop_waits_only_briefly_for_a_crowded_level_0)
 {
-    struct temporary_directory directory;
-    temporary_directory_make(&directory);
     struct flush_urgency urgency = {.is_urgent = true};
-    const struct rocks_settings settings = {.urgency = &urgency, .level0_rows_max = 1};
-    rocksdb_options_t *options = rocksdb_options_create();
-    rocksdb_options_set_create_if_missing(options, 1);
-    struct rocks_loader *loader = rocks_loader_new(directory.path, options, &settings);
-    rocksdb_options_set_compaction_filter_factory(
-        options, rocksdb_compactionfilterfactory_create(NULL, forget, hold_compaction, name_of));
-    char *error = NULL;
-    rocksdb_t *db = rocksdb_open(options, directory.path, &error);
-    REQUIRE(error == NULL);
+    struct scene scene;
+    temporary_directory_make(&scene.directory);
+    scene_open_with(&scene, &(struct rocks_settings){.urgency = &urgency, .level0_rows_max = 1},
+                    true);
+    struct rocks_loader *loader = scene.loader;
+    rocksdb_t *db = scene.db;
 
     const struct engine_operation put = {
         .kind = ENGINE_PUT, .key = bytes_of("k", 1), .value = bytes_of("v", 1)};
@@ -62,41 +98,8 @@ TEST(a_flush_that_blocks_the_event_loop_waits_only_briefly_for_a_crowded_level_0
     EXPECT(rocks_loader_check_backlog(loader, db, false) == 1000);
 
     atomic_store(&may_compact, true);
-    rocksdb_close(db);
-    rocks_loader_free(loader);
-    rocksdb_options_destroy(options);
-    temporary_directory_remove(&directory);
-}
-
-#define MIB      ((uint64_t)1024 * 1024)
-#define KEY_SIZE (MIB / 16)
-
-/* A database that compacts only when it is told to. */
-struct scene {
-    struct temporary_directory directory;
-    rocksdb_options_t *options;
-    struct rocks_loader *loader;
-    rocksdb_t *db;
-};
-
-static void scene_open(struct scene *scene)
-{
-    static const struct flush_urgency URGENT = {.is_urgent = true};
-    scene->options = rocksdb_options_create();
-    rocksdb_options_set_create_if_missing(scene->options, 1);
-    rocksdb_options_set_disable_auto_compactions(scene->options, 1);
-    scene->loader = rocks_loader_new(scene->directory.path, scene->options,
-                                     &(struct rocks_settings){.urgency = &URGENT});
-    char *error = NULL;
-    scene->db = rocksdb_open(scene->options, scene->directory.path, &error);
-    REQUIRE(error == NULL);
-}
-
-static void scene_close(struct scene *scene)
-{
-    rocksdb_close(scene->db);
-    rocks_loader_free(scene->loader);
-    rocksdb_options_destroy(scene->options);
+    scene_close(&scene);
+    temporary_directory_remove(&scene.directory);
 }
 
 static void fill_level_0(struct scene *scene, uint64_t files)
