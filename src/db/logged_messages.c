@@ -81,24 +81,43 @@ bool request_may_publish(const struct request *request)
     return request->op == OP_SCRIPT;
 }
 
+/* Reads on to the reply's next message that is published through the log. */
+static bool next_message(struct reader *r, struct publication *out_publication, size_t *out_size)
+{
+    struct reply_item item;
+    while (reply_read(r, &item)) {
+        if (item.kind == REPLY_PUBLICATION && publication_decode(item.bytes, out_publication) &&
+            !out_publication->is_repeat && !out_publication->is_trace) {
+            *out_size = item.bytes.size;
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool reply_has_messages(struct bytes reply)
+{
+    struct reader r = reader_of(reply);
+    struct publication publication;
+    size_t size = 0;
+    return memchr(reply.data, REPLY_PUBLICATION, reply.size) != NULL &&
+           next_message(&r, &publication, &size);
+}
+
 void messages_of_reply(struct bytes request, struct bytes reply, struct buf *out)
 {
     struct reader r = reader_of(reply);
-    struct reply_item item;
-    while (reply_read(&r, &item)) {
-        struct publication publication;
-        if (item.kind == REPLY_PUBLICATION && publication_decode(item.bytes, &publication) &&
-            !publication.is_repeat && !publication.is_trace) {
-            publication.sender = request_peek_sender(request);
-            const size_t added = publication.sender.process != 0 ? MESSAGE_SENDER_SIZE : 0;
-            buf_append_uint(out, item.bytes.size + added, 4);
-            publication_encode(&publication, out);
-        }
+    struct publication publication;
+    for (size_t size = 0; next_message(&r, &publication, &size);) {
+        publication.sender = request_peek_sender(request);
+        const size_t added = publication.sender.process != 0 ? MESSAGE_SENDER_SIZE : 0;
+        buf_append_uint(out, size + added, 4);
+        publication_encode(&publication, out);
     }
 }
 
 /* A DECIDE that publishes answers with its own stamp, and a repeat of it with an earlier one. */
-static bool is_first_decision(const struct raft_entry *entry, struct bytes reply)
+static bool is_first_decision(hlc_time stamp, struct bytes reply)
 {
     struct reader r = reader_of(reply);
     struct reply_item item = {0};
@@ -106,7 +125,7 @@ static bool is_first_decision(const struct raft_entry *entry, struct bytes reply
         return false;
     }
     r = reader_of(item.bytes);
-    return read_u8(&r) == ANSWER_OK && read_u64(&r) == entry->hlc;
+    return read_u8(&r) == ANSWER_OK && read_u64(&r) == stamp;
 }
 
 /* Whatever used a transaction's keys before it precedes the grant of their locks. */
@@ -123,6 +142,17 @@ static void read_decision(const struct request *decide,
     }
 }
 
+bool request_has_message_record(const struct request *request, hlc_time stamp, struct bytes reply)
+{
+    const enum op op = request->op;
+    if (op == OP_EXEC || op == OP_EFFECTS) {
+        return request->follows_version_4 && reply_has_messages(reply);
+    }
+    return (op == OP_DECIDE && is_first_decision(stamp, reply)) ||
+           (op == OP_COMMIT && request->a != 0) ||
+           (op == OP_STAGE && request->arg_count > STAGE_ARG_GIVER);
+}
+
 void message_record_of_entry(const struct raft_entry *entry,
                              struct bytes reply,
                              struct bytes *scratch,
@@ -133,19 +163,18 @@ void message_record_of_entry(const struct raft_entry *entry,
     struct buf messages = {0};
     struct request request;
     if (op == OP_EXEC || op == OP_EFFECTS) {
-        if (request_peek_version_4(entry->payload) &&
-            memchr(reply.data, REPLY_PUBLICATION, reply.size) != NULL) {
+        if (request_peek_version_4(entry->payload) && reply_has_messages(reply)) {
             messages_of_reply(entry->payload, reply, &messages);
         }
-    } else if (request_decode(entry->payload, &request, scratch) != Q_OK) {
+    } else if (request_decode(entry->payload, &request, scratch) != Q_OK ||
+               !request_has_message_record(&request, entry->hlc, reply)) {
         return;
-    } else if (op == OP_DECIDE && is_first_decision(entry, reply)) {
+    } else if (op == OP_DECIDE) {
         read_decision(&request, &predecessors, &messages);
-    } else if (op == OP_COMMIT && request.a != 0) {
+    } else if (op == OP_COMMIT) {
         log_position_write(&predecessors,
                            (struct log_position){(group_id)request.b, (hlc_time)request.a});
-    } else if (op == OP_STAGE && request.arg_count > STAGE_ARG_GIVER &&
-               request.args[STAGE_ARG_GIVER].size == POSITION_SIZE) {
+    } else if (request.args[STAGE_ARG_GIVER].size == POSITION_SIZE) {
         buf_append(&predecessors, request.args[STAGE_ARG_GIVER]);
     }
     if (buf_size(&predecessors) + buf_size(&messages) > 0) {

@@ -32,6 +32,7 @@ struct message_record {
     struct bytes messages;     /* Borrowed. */
 };
 
+#define MESSAGE_RECORD_EMPTY_SIZE 16
 void message_record_write(struct buf *out, const struct message_record *record);
 /* False at the end, or with `r` failed. */
 bool message_record_read(struct reader *r, struct message_record *out_record);
@@ -52,6 +53,8 @@ bool message_page_read(struct bytes in, struct message_page *out_page);
 bool request_may_publish(const struct request *request);
 /* Appends the messages that the reply to an encoded request publishes through the log. */
 void messages_of_reply(struct bytes request, struct bytes reply, struct buf *out);
+/* Whether the entry with that stamp and reply has a record. Does not read the arguments. */
+bool request_has_message_record(const struct request *request, hlc_time stamp, struct bytes reply);
 /* Appends the record of an entry that was applied with this reply, if it has one. `scratch` has
  * room for REQUEST_ARGS_MAX. */
 void message_record_of_entry(const struct raft_entry *entry,

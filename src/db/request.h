@@ -69,6 +69,9 @@ enum request_flag {
     /* Set by a leader, on any write: the shard uses the layout of cluster version 2 from this entry
      * on (db/machine/layout.h). */
     REQUEST_USE_TREES = 1 << 22,
+    /* Set by a leader, on any write: the shard stores the stamp of its last message from this entry
+     * on (db/machine/message_stamp.h). Cluster version 5. */
+    REQUEST_STAMP_MESSAGES = REQUEST_SCAN_STREAM,
     /* Its id may be stored in a page (db/machine/id_store.h). Cluster version 2. */
     REQUEST_PACK_ID = 1 << 23
 };

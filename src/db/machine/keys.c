@@ -88,6 +88,12 @@ void storage_key_lock(struct storage_key *out, group_id group, uint64_t row)
     add_uint(out, row, 4);
 }
 
+void storage_key_message_stamp(struct storage_key *out, group_id group)
+{
+    storage_key_space(out, group, SPACE_META);
+    add(out, bytes_of_text("messages"));
+}
+
 void storage_key_past(struct storage_key *out, group_id group)
 {
     storage_key_space(out, group, SPACE_META);

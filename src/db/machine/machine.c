@@ -7,6 +7,7 @@
 #include "base/os/pages.h"
 #include "db/collection/rows.h"
 #include "db/cross_shard/locks.h"
+#include "db/logged_messages.h"
 #include "db/machine/caches.h"
 #include "db/machine/long_entry.h"
 #include "db/machine/machine_private.h"
@@ -89,6 +90,7 @@ static int load(struct machine *machine)
         return map_load(machine);
     }
     int load_err = past_load(machine);
+    load_err = load_err == Q_OK ? message_stamp_load(machine) : load_err;
     load_err = load_err == Q_OK ? locks_load(machine) : load_err;
     load_err = load_err == Q_OK ? handover_load(machine) : load_err;
     if (load_err != Q_OK) {
@@ -426,6 +428,23 @@ static bool can_apply(struct machine *machine,
                            : request_is_void_transaction(entry->payload, machine->args);
 }
 
+/* `bound` is message_stamp_bound before the entry. */
+Q_NOINLINE static void stamp_messages(struct machine *machine,
+                                      const struct request *request,
+                                      struct bytes reply,
+                                      hlc_time bound)
+{
+    const bool is_stored = machine->message_stamp.is_stored;
+    if (!is_stored && (request->flags & REQUEST_STAMP_MESSAGES) == 0) {
+        return;
+    }
+    if (request_has_message_record(request, machine->meta.shard_time, reply)) {
+        message_stamp_store(machine, machine->meta.shard_time);
+    } else if (!is_stored) {
+        message_stamp_store(machine, bound);
+    }
+}
+
 Q_FLATTEN int machine_apply(struct machine *machine,
                             raft_index index,
                             const struct raft_entry *entry,
@@ -439,6 +458,9 @@ Q_FLATTEN int machine_apply(struct machine *machine,
     if (!can_apply(machine, entry, understood ? &request : NULL)) {
         return Q_EPROTO;
     }
+    const bool begins_stamps = (request.flags & REQUEST_STAMP_MESSAGES) != 0;
+    const hlc_time message_bound = begins_stamps ? message_stamp_bound(machine) : 0;
+    const size_t reply_start = buf_size(reply);
     const bool purges = expiry_is_due(machine, entry->hlc);
     const int prepared = prepare(machine, understood ? &request : NULL, purges);
     if (prepared != Q_OK) {
@@ -485,6 +507,11 @@ Q_FLATTEN int machine_apply(struct machine *machine,
     }
     const int err = machine->failure;
     machine->failure = Q_OK;
+    if (err == Q_OK && (begins_stamps || op_has_message_record(request.op))) {
+        const struct bytes all = buf_bytes(reply);
+        stamp_messages(machine, &request, bytes_of(all.data + reply_start, all.size - reply_start),
+                       message_bound);
+    }
     return err;
 }
 

@@ -22,8 +22,10 @@
 #include "db/machine/id_store.h"
 #include "db/machine/keys.h"
 #include "db/machine/layout.h"
+#include "db/machine/message_stamp.h"
 #include "db/machine/meter.h"
 #include "db/machine/overlay.h"
+#include "db/machine/shard_meta.h"
 #include "db/machine/shard_time.h"
 #include "db/reply.h"
 #include "db/request.h"
@@ -54,23 +56,6 @@
 #define PURGE_PER_TICK  1024
 /* So many expired fields of a hash count as one key. */
 #define PURGE_FIELDS_PER_KEY 8
-
-/* What is stored under META, little endian in this order, 8 bytes each but the members. */
-struct shard_meta {
-    uint64_t applied_index;
-    uint64_t applied_term;
-    hlc_time shard_time; /* Largest leader stamp applied. */
-    uint64_t list_count; /* Collections in the layout of 0.1.0. */
-    uint64_t id_rows;
-    uint64_t id_bytes;
-    uint64_t id_evicted_ms; /* Ids at or below this time may have been forgotten. */
-    /* Rows of EXPIRY: a shard that has none pays nothing for expiry. */
-    uint64_t expiring_count;
-    uint64_t expiring_from_ms; /* None of them before; 0 while there are none. */
-    /* Members of the group as of applied_index; none in a state that is older than this field. */
-    struct raft_configuration members;
-    struct layout layout; /* Behind the members. */
-};
 
 /* A key with its key_place. */
 struct placed_key {
@@ -126,6 +111,7 @@ struct machine {
     bool owns_args;       /* And `caches`; else both are borrowed. */
     struct shard_meta meta;
     struct shard_time time;
+    struct message_stamp message_stamp;
     struct id_store ids;
     struct oldest_ids oldest_ids;
     struct overlay overlay;

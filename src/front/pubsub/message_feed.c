@@ -13,7 +13,8 @@
 /* A removed shard is remembered until no announcement of it can be under way. */
 #define REMOVED_KEEP_MS 60000
 
-#define REMOVED_TEXT "a shard was removed before they were read"
+#define REMOVED_TEXT   "a shard was removed before they were read"
+#define UNREACHED_TEXT "the node did not reach a shard at the time of the subscription"
 
 struct shard_read {
     struct node_request request;
@@ -34,6 +35,8 @@ struct followed_shard {
     struct buf records; /* Read, and not delivered. */
     hlc_time reached;
     hlc_time wanted;
+    hlc_time floor; /* Some replica had applied this stamp before the first subscription; or 0. */
+    hlc_time doubtful_to; /* A record up to this stamp may be older than that subscription. */
     uint64_t heard_ms;
     struct shard_read poll;
     struct shard_read fetch; /* From the leader. */
@@ -41,6 +44,7 @@ struct followed_shard {
     enum shard_presence presence;
     bool has_position;
     bool needs_leader;
+    bool has_asked_floor;
 };
 
 struct message_feed {
@@ -118,16 +122,20 @@ static void free_shard(struct followed_shard *shard)
     heap_free(shard);
 }
 
-/* Skips the messages up to `reached`. None of them is younger than `quiet_ms`. */
+/* Skips the messages up to `reached`. None of them is younger than `quiet_ms`. If one may be
+ * younger than a subscription, the shard is read from its floor, to see whether there is any. */
 static void start_at(struct followed_shard *shard, hlc_time reached, uint64_t quiet_ms)
 {
     struct message_feed *feed = shard->feed;
-    if (feed->promised_ms != UINT64_MAX) {
-        const uint64_t owed_ms = clock_ms(feed) - feed->promised_ms;
-        note_gap(feed, quiet_ms <= owed_ms + owed_ms / 4 + 1,
-                 "it did not reach a shard at the time of the subscription"); /* Clocks drift. */
-    }
+    const uint64_t owed_ms = clock_ms(feed) - feed->promised_ms;
     shard->reached = reached;
+    /* The quarter allows for clock drift. */
+    if (feed->promised_ms != UINT64_MAX && quiet_ms <= owed_ms + owed_ms / 4 + 1) {
+        note_gap(feed, shard->floor == 0, UNREACHED_TEXT);
+        shard->reached = shard->floor;
+        shard->doubtful_to = reached;
+        shard->wanted = reached > shard->wanted ? reached : shard->wanted;
+    }
     shard->has_position = true;
     feed->starting_count--;
 }
@@ -136,6 +144,7 @@ static void start_at(struct followed_shard *shard, hlc_time reached, uint64_t qu
 static void note_removed(struct followed_shard *shard, uint64_t now_ms)
 {
     if (!shard->has_position) {
+        shard->floor = 0;
         start_at(shard, INT64_MAX, 0);
     }
     note_gap(shard->feed,
@@ -205,6 +214,8 @@ static void take_records(struct followed_shard *shard, const struct message_page
         if (record.stamp <= shard->reached) {
             continue;
         }
+        note_gap(feed, record.stamp <= shard->doubtful_to && record.messages.size > 0,
+                 UNREACHED_TEXT);
         for (struct reader p = reader_of(record.predecessors); reader_left(&p) > 0;) {
             message_feed_want(feed, log_position_read(&p));
         }
@@ -243,6 +254,10 @@ static void on_answer(struct node_request *request, struct bytes reply)
         read->retry_at_ms = clock_ms(feed) + RETRY_MS;
         return;
     }
+    if (read == &shard->poll && request->request.a == 0) {
+        shard->floor = feed->promised_ms == UINT64_MAX ? page.reached : 0;
+        return;
+    }
     shard->heard_ms = clock_ms(feed);
     if (!shard->has_position) {
         start_at(shard, page.reached, page.quiet_ms);
@@ -270,7 +285,7 @@ static void ask(struct followed_shard *shard,
                     .level = is_poll ? LEVEL_LOCAL : LEVEL_LINEARIZABLE,
                     .keyspace = cluster_map_shard(map, shard->group)->keyspace,
                     .a = shard->has_position ? (int64_t)shard->reached + 1 : 0,
-                    .b = is_poll ? CHANGES_WAIT : 1,
+                    .b = is_poll && shard->has_position ? CHANGES_WAIT : 1,
                     .args = &no_prefix,
                     .arg_count = 1},
         .only_group = shard->group,
@@ -291,6 +306,10 @@ static bool may_ask(struct message_feed *feed, const struct shard_read *read, ui
 static void drive(struct followed_shard *shard, const struct cluster_map *map, uint64_t now_ms)
 {
     const hlc_time before = shard->reached;
+    if (!shard->has_position && !shard->has_asked_floor) {
+        shard->has_asked_floor = true;
+        ask(shard, map, &shard->poll);
+    }
     /* A poll may have failed because its page is large and the link slow. More would add copies. */
     if (shard->has_position && !shard->needs_leader && may_ask(shard->feed, &shard->poll, now_ms)) {
         ask(shard, map, &shard->poll);

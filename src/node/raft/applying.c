@@ -150,6 +150,7 @@ static bool apply_entries(struct replica *replica, raft_index first, raft_index 
     const uint64_t until_ms =
         groups->ctx->env->monotonic_ms(groups->ctx->env->context) + APPLY_MS_MAX;
     uint64_t began_us = apply_timer_begin(&groups->ctx->apply_timer);
+    recent_messages_follow_state(replica);
     struct placed_key keys[PREFETCH_REQUESTS_MAX];
     for (raft_index i = first; i <= last; i++) {
         if ((i - first) % PREFETCH_REQUESTS_MAX == 0) {
@@ -183,7 +184,7 @@ static bool apply_entries(struct replica *replica, raft_index first, raft_index 
         const struct bytes replies = buf_bytes(&groups->replies);
         const struct bytes reply = bytes_of(replies.data + start, replies.size - start);
         outcomes_note(replica, i, &entry, time_before, reply);
-        recent_messages_note(replica, &entry, time_before, reply);
+        recent_messages_note(replica, &entry, reply);
         groups->events.entry_applied(groups->events.owner, replica, i, entry.term, start);
         const bool is_full = groups->replies.capacity > batch_max(groups, APPLY_REPLIES_MAX) ||
                              replica->machine.overlay.bytes > batch_max(groups, APPLY_WRITES_MAX);

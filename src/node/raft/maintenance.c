@@ -18,15 +18,25 @@ static bool may_switch(const struct replica *replica)
            node_has_version(replica->ctx, CLUSTER_VERSION_2);
 }
 
+/* A write may show the finalization before this node's map does. message_stamp_bound relies on the
+ * switch by any write that can publish. */
+static bool switches(const struct replica *replica, const struct request *write)
+{
+    return !machine_has_trees(&replica->machine) &&
+           (may_switch(replica) || (write->op == OP_EXEC && write->follows_version_4));
+}
+
 struct payload *maintenance_entry(struct replica *replica,
                                   const struct request *write,
                                   struct payload *encoded)
 {
-    if (!may_switch(replica)) {
+    const uint32_t flags =
+        recent_messages_entry_flags(replica) | (switches(replica, write) ? REQUEST_USE_TREES : 0);
+    if (flags == 0) {
         return payload_ref(encoded);
     }
     struct request request = *write;
-    request.flags |= REQUEST_USE_TREES;
+    request.flags |= flags;
     struct payload *entry = payload_new(request_encoded_size(&request));
     struct writer w = writer_of(entry->data, entry->size);
     request_encode(&request, &w);

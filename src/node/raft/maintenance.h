@@ -18,8 +18,8 @@ struct maintenance {
     uint64_t at_ms;         /* No entry before. */
 };
 
-/* The log entry for an encoded write: the same, or a copy that switches the layout on. The caller
- * owns a reference. */
+/* The log entry for an encoded write: the same, or a copy that switches the layout or the message
+ * stamp on. The caller owns a reference. */
 struct payload *maintenance_entry(struct replica *replica,
                                   const struct request *write,
                                   struct payload *encoded);

@@ -171,7 +171,9 @@ static bool update_limit(struct replica *replica)
     now.bytes = meter_lower(limit_of_shard(replica->groups, replica->group, logged->bytes),
                             replica->ctx->shared.memory.limit);
     if (now.bytes != logged->bytes) {
-        const struct request entry = {.op = OP_MEMORY_LIMIT, .a = (int64_t)now.bytes};
+        const struct request entry = {.op = OP_MEMORY_LIMIT,
+                                      .flags = recent_messages_entry_flags(replica),
+                                      .a = (int64_t)now.bytes};
         if (!shard_clock_propose(replica, &entry)) {
             return false;
         }

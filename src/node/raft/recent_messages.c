@@ -41,7 +41,9 @@ static bool may_have_messages(const struct replica *replica)
 
 static void forget(struct message_memory *memory, struct kept_record *record)
 {
-    record->owner->complete_after = record->stamp;
+    if (record->size > MESSAGE_RECORD_EMPTY_SIZE) {
+        record->owner->complete_after = record->stamp;
+    }
     memory->bytes -= sizeof *record + record->size;
     list_remove(&record->link);
     list_remove(&record->age_link);
@@ -74,22 +76,32 @@ void recent_messages_clear(struct replica *replica)
     }
 }
 
-Q_NOINLINE static void note_gap(struct replica *replica, hlc_time stamp)
+Q_NOINLINE static void skip_to(struct replica *replica, hlc_time stamp)
 {
-    if (may_have_messages(replica)) {
+    struct recent_messages *messages = &replica->messages;
+    const hlc_time last = message_stamp_bound(&replica->machine);
+    const bool is_gap = last > messages->reached || stamp < messages->reached;
+    if (is_gap && may_have_messages(replica)) {
         recent_messages_clear(replica);
-        replica->messages.complete_after = stamp;
-        replica->messages.published_ms = clock_ms(replica);
+        messages->complete_after = last;
+        messages->published_ms = last != 0 ? clock_ms(replica) : 0;
     }
-    replica->messages.reached = stamp;
+    messages->reached = stamp;
 }
 
-/* The state may have reached that stamp without entries: by a snapshot, or before the start. */
-static void skip_to(struct replica *replica, hlc_time stamp)
+void recent_messages_follow_state(struct replica *replica)
 {
-    if (replica->messages.reached != stamp) {
-        note_gap(replica, stamp);
+    if (replica->messages.reached != replica->machine.meta.shard_time) {
+        skip_to(replica, replica->machine.meta.shard_time);
     }
+}
+
+uint32_t recent_messages_entry_flags(const struct replica *replica)
+{
+    const bool begins = !replica->machine.message_stamp.is_stored &&
+                        replica->group != CLUSTER_GROUP_ROOT &&
+                        node_has_version(replica->ctx, CLUSTER_VERSION_5);
+    return begins ? REQUEST_STAMP_MESSAGES : 0;
 }
 
 /* A change of leader or members gets an empty record. It ends the readers' polls, so that they
@@ -118,20 +130,20 @@ Q_NOINLINE static void note_record(struct replica *replica,
 
 void recent_messages_note(struct replica *replica,
                           const struct raft_entry *entry,
-                          hlc_time before,
                           struct bytes reply)
 {
-    skip_to(replica, before);
+    const struct message_stamp *stamp = &replica->machine.message_stamp;
     replica->messages.reached = entry->hlc;
     if (entry->kind != RAFT_ENTRY_COMMAND ||
-        op_has_message_record(request_peek_op(entry->payload))) {
+        (!stamp->is_stored ? op_has_message_record(request_peek_op(entry->payload))
+                           : stamp->last == entry->hlc)) {
         note_record(replica, entry, reply);
     }
 }
 
 bool recent_messages_have_news(struct replica *replica, hlc_time from)
 {
-    skip_to(replica, replica->machine.meta.shard_time);
+    recent_messages_follow_state(replica);
     const struct list *records = &replica->messages.records;
     return from <= replica->messages.complete_after ||
            (!list_is_empty(records) && from <= record_at(records->previous)->stamp);
@@ -151,7 +163,7 @@ static struct list *seek(struct recent_messages *messages, hlc_time from)
 void recent_messages_print(struct replica *replica, hlc_time from, struct buf *reply)
 {
     struct recent_messages *messages = &replica->messages;
-    skip_to(replica, replica->machine.meta.shard_time);
+    recent_messages_follow_state(replica);
     Q_MARK_IF(MESSAGE_GAP, from != 0 && from <= messages->complete_after);
     struct list *end = &messages->records;
     struct list *first = from > messages->complete_after ? seek(messages, from) : end;

@@ -27,10 +27,14 @@ struct message_memory {
 };
 
 void recent_messages_clear(struct replica *replica);
-/* The replica has just applied the entry. `before` is the stamp of the previous one. */
+/* Call it before entries are applied. The state may have changed without any, by a snapshot or
+ * before the start, and the records of that change are a gap. */
+void recent_messages_follow_state(struct replica *replica);
+/* The request flags that a leader adds to a write: REQUEST_STAMP_MESSAGES, or none. */
+uint32_t recent_messages_entry_flags(const struct replica *replica);
+/* The replica has just applied the entry. */
 void recent_messages_note(struct replica *replica,
                           const struct raft_entry *entry,
-                          hlc_time before,
                           struct bytes reply);
 /* Whether a page from that stamp on would show a record or a gap. */
 bool recent_messages_have_news(struct replica *replica, hlc_time from);

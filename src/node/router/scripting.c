@@ -670,12 +670,13 @@ Q_NOINLINE struct payload *scripting_evaluate(struct router *router,
         .sandbox = sandbox, .machine = &speculation->machine, .host = &host, .usage.slice = &slice};
     take_spares(router, &evaluation);
     sample_keys(router, decoded, &evaluation);
-    struct request entry;
+    struct request entry = {0};
     struct payload *payload = NULL;
     *stamp = *stamp > replica->raft.last_hlc ? *stamp : replica->raft.last_hlc + 1;
     err = evaluate_write(&evaluation, decoded, *stamp, &entry);
     note_evaluation(router, request, &evaluation);
     if (err != Q_OK || !evaluation.usage.is_interrupted) {
+        entry.flags |= recent_messages_entry_flags(replica);
         payload = script_conclude_write(router, request, &evaluation, &entry, err);
     } else if (!long_scripts_take_write(router, &(struct overrun){replica, request, &evaluation},
                                         speculation, *stamp)) {

@@ -346,7 +346,8 @@ void resharding_submit_part(struct control *control,
     handover_head_write(&w, &head);
     Q_CHECK(!w.failed);
     struct buf position = {0}; /* Messages about the keys precede the taker's. */
-    log_position_write(&position, (struct log_position){machine->group, machine->meta.shard_time});
+    const hlc_time last_message = message_stamp_bound(machine);
+    log_position_write(&position, (struct log_position){machine->group, last_message});
     const struct bytes args[] = {buf_bytes(&machine->handover.tables->plan),
                                  bytes_of(encoded, writer_size(&w)), is_staged ? copy_head : rows,
                                  rows, buf_bytes(&position)};
@@ -363,7 +364,7 @@ void resharding_submit_part(struct control *control,
         .a = (int64_t)(now > machine->meta.shard_time ? now : machine->meta.shard_time),
         .b = (int64_t)machine->time.offset_ms,
         .args = args,
-        .arg_count = is_staged ? 4 + (size_t)head.is_last : 3,
+        .arg_count = is_staged ? 4 + (size_t)(head.is_last && last_message != 0) : 3,
     };
     request->is_part = true;
     request_submit(control->router, request, group_at(map, keyspace, head.index));

@@ -86,7 +86,7 @@ static void send_commit(const struct cross_shard_host *host,
     const struct machine *home = task != NULL ? host->led(host->context, task->group) : NULL;
     if (home != NULL) {
         /* The decision may have published messages. Release 0.3.0 ignores both fields. */
-        commit.a = (int64_t)home->meta.shard_time;
+        commit.a = (int64_t)message_stamp_bound(home);
         commit.b = task->group;
     }
     send(host, task, delivery->group, &commit);

@@ -89,6 +89,7 @@ static bool write_finish(struct long_script *script)
     if (request != NULL) {
         request_unlink_state(router, request);
     }
+    script->entry.flags |= recent_messages_entry_flags(replica_of(script));
     struct payload *entry =
         script_conclude_write(router, request, &script->evaluation, &script->entry, script->err);
     if (entry == NULL ||
