@@ -83,6 +83,9 @@ void anonymous_sweep(struct listener *listener, uint64_t now_ms)
     for (struct list *link = listener->connections.previous; link != &listener->connections;
          link = link->previous) {
         struct connection *connection = LIST_ITEM(link, struct connection, link);
+        if (handshake_is_queued(connection)) {
+            continue;
+        }
         if (!connection_is_anonymous(connection)) {
             connection->anonymous_sweeps = 0;
         } else if (connection->anonymous_sweeps < GRACE_SWEEPS) {

@@ -49,6 +49,9 @@ bool connection_has_unread_input(const struct connection *connection)
 {
     uv_os_fd_t fd = -1;
     int size = 0;
+    if (handshake_is_queued(connection)) {
+        return true;
+    }
     return uv_fileno((const uv_handle_t *)&connection->socket, &fd) == 0 &&
            ioctl(fd, FIONREAD, &size) == 0 && size > 0;
 }
@@ -201,7 +204,7 @@ static void start_reading(struct connection *connection)
     }
 }
 
-static void stop_reading(struct connection *connection)
+void connection_stop_reading(struct connection *connection)
 {
     if (connection->is_reading) {
         connection->is_reading = false;
@@ -269,7 +272,7 @@ static void on_read_ahead(struct connection *connection, size_t size)
         connection->moved_ms = connection->heard_ms; /* It is on its way to reading. */
         connection->has_moved = true;
     }
-    stop_reading(connection); /* Until the budget has been looked at. */
+    connection_stop_reading(connection); /* Until the budget has been looked at. */
     connection_wake(connection);
 }
 
@@ -314,7 +317,7 @@ void connection_take_input(struct connection *connection, ssize_t size)
         }
         /* "printf ... | nc" ends its side at once and still wants the answers. */
         connection->is_finished = true;
-        stop_reading(connection);
+        connection_stop_reading(connection);
         if (limits_of(connection)->finishes_at_eof) {
             tell_end(connection);
             connection_finish(connection);
@@ -439,7 +442,7 @@ static void tell_overrun(struct connection *connection)
 
 static bool wants_input(const struct connection *connection)
 {
-    if (connection->is_finished || is_drained(connection)) {
+    if (connection->is_finished || handshake_is_queued(connection) || is_drained(connection)) {
         return false;
     }
     if (reads_ahead(connection)) {
@@ -486,7 +489,7 @@ static void flush(struct loop_work *work)
     if (wants_input(connection)) {
         start_reading(connection);
     } else {
-        stop_reading(connection);
+        connection_stop_reading(connection);
     }
 }
 
@@ -502,8 +505,7 @@ static bool is_broken(const struct connection *connection)
            getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &size) == 0 && error != 0;
 }
 
-/* Its end of file came, or waits behind input that nobody reads now. */
-static bool has_ended(const struct connection *connection)
+bool connection_has_ended(const struct connection *connection)
 {
     struct pollfd state = {.fd = connection_descriptor(connection), .events = POLLRDHUP};
     return !connection->is_reading && poll(&state, 1, 0) == 1 && (state.revents & POLLRDHUP) != 0;
@@ -512,7 +514,8 @@ static bool has_ended(const struct connection *connection)
 /* A client that closed all looks like one that ended its side alone, until it is sent something. */
 static void probe(struct connection *connection)
 {
-    if (owner_of(connection)->probe != NULL && !connection->is_probed && has_ended(connection)) {
+    if (owner_of(connection)->probe != NULL && !connection->is_probed &&
+        connection_has_ended(connection)) {
         tell_end(connection);
     }
 }
@@ -551,7 +554,7 @@ void connection_check_time(struct connection *connection, uint64_t now_ms)
         }
         return;
     }
-    if (connection->session == NULL) {
+    if (connection->session == NULL || handshake_is_queued(connection)) {
         return;
     }
     if (is_broken(connection)) {

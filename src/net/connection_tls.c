@@ -50,6 +50,7 @@ void connection_tls_begin(struct connection *connection)
 
 void connection_tls_end(struct connection *connection)
 {
+    handshake_queue_remove(connection);
     list_remove(&connection->handshake_link);
     if (connection->is_plain) {
         connection->is_plain = false;
@@ -108,11 +109,18 @@ void connection_tls_input(struct connection *connection, struct bytes input)
     if (connection->is_undecided && !decide(connection, input.data[0])) {
         return;
     }
-    struct tls_channel *tls = connection->tls;
-    if (tls == NULL) {
+    if (connection->tls == NULL) {
         pass_on(connection, input);
-        return;
+    } else if (connection->tls->is_established) {
+        connection_tls_feed(connection, input);
+    } else {
+        handshake_queue_add(connection, input);
     }
+}
+
+void connection_tls_feed(struct connection *connection, struct bytes input)
+{
+    struct tls_channel *tls = connection->tls;
     if (!tls_channel_feed(tls, input)) {
         note_failure(connection, tls_stream_error(tls->stream));
         connection_dismiss(connection, bytes_of_text(""));

@@ -167,6 +167,7 @@ int listener_new(struct loop *loop,
     listener->options = *options;
     list_init(&listener->connections);
     list_init(&listener->handshakes);
+    handshake_queue_init(&listener->steps);
     list_init(&listener->regular.by_activity);
     list_init(&listener->overflow.by_activity);
     int result = uv_tcp_init_ex(loop_uv(loop), &listener->socket, where.ss_family);
@@ -256,6 +257,7 @@ void listener_close(struct listener *listener)
         return;
     }
     listener->closing = true;
+    loop_unmark(&listener->steps.work);
     listener_stop(listener);
     uv_close((uv_handle_t *)&listener->sweep, handle_closed);
     struct list *link = listener->connections.next;

@@ -3,6 +3,7 @@
 #define Q_NET_LISTENER_PRIVATE_H
 
 #include "base/budget.h"
+#include "net/handshake_queue.h"
 #include "net/listener.h"
 #include "net/read_ahead.h"
 
@@ -20,6 +21,7 @@ struct listener {
     struct connection_pool regular; /* Both are used with overflow_max only. */
     struct connection_pool overflow;
     struct listener_stats stats;
+    struct handshake_queue steps;
     struct list handshakes;    /* Connections whose TLS handshake is due, the oldest first. */
     uint8_t *ciphertext;       /* Owned; read_size bytes. Every TLS connection reads into it. */
     size_t revalidations_left; /* In this sweep. */
@@ -65,6 +67,7 @@ struct connection {
     struct tls_channel *tls;    /* Owned; NULL = plain, or is_undecided. */
     struct list handshake_link; /* In listener->handshakes, or in no list. */
     uint64_t handshake_by_ms;
+    struct handshake_step step;
     bool is_undecided; /* The listener has TLS, and the first byte has not come. */
     bool is_plain;     /* It counts in stats.plain. */
 };
@@ -83,7 +86,10 @@ bool connection_is_short_of_memory(const struct connection *connection);
 bool connection_send_output(struct connection *connection, struct buf *output);
 /* Output that the kernel has not taken yet. */
 size_t connection_unwritten(const struct connection *connection);
-/* Input that the kernel holds. */
+/* Its end of file came, or waits behind input that nobody reads now. */
+bool connection_has_ended(const struct connection *connection);
+void connection_stop_reading(struct connection *connection);
+/* Input that the kernel or the handshake queue holds. */
 bool connection_has_unread_input(const struct connection *connection);
 /* When something last came or left. */
 uint64_t connection_active_ms(const struct connection *connection);
@@ -104,6 +110,8 @@ void connection_tls_begin(struct connection *connection);
 void connection_tls_end(struct connection *connection);
 /* At least one byte from the socket, of a connection that is undecided or has TLS. */
 void connection_tls_input(struct connection *connection, struct bytes input);
+/* Runs the handshake on this ciphertext, or decrypts it. */
+void connection_tls_feed(struct connection *connection, struct bytes input);
 /* False: it has to go, for the time of its handshake or after a change of the CAs. */
 bool connection_tls_check(struct connection *connection, uint64_t now_ms);
 /* Closes the connection whose handshake began first. False: there is none. */
