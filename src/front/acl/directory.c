@@ -96,7 +96,15 @@ static void follow(struct directory *directory, const struct cluster_map *map)
     struct front *front = directory->front;
     struct user *before = directory->users;
     const struct user *was_anonymous = directory->anonymous;
+    const size_t before_count = directory->user_count;
     compile(directory, map);
+    for (size_t i = 0; i < before_count; i++) {
+        const struct cluster_user *record = &before[i].record;
+        const struct user *now = directory_find(directory, bytes_of_text(record->name));
+        if (now == NULL || !cluster_user_equal(&now->record, record)) {
+            login_forget_wrong_passwords(directory, record->name);
+        }
+    }
     for (struct session *s = next_session(front, NULL); s != NULL; s = next_session(front, s)) {
         review(s, was_anonymous);
     }

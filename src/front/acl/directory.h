@@ -25,6 +25,15 @@ struct known_password {
     struct password_hash hash;
 };
 
+#define WRONG_PASSWORDS_MAX 256
+
+/* Zeroed = unused. */
+struct wrong_password {
+    struct known_password password;
+    char user[USER_NAME_SIZE]; /* Empty for a name that cannot log in. */
+    uint64_t last_use;
+};
+
 struct directory {
     struct front *front;
     struct password_hasher hasher;
@@ -43,6 +52,9 @@ struct directory {
     struct list attempts_waiting;
     struct known_password known[KNOWN_PASSWORDS_MAX]; /* A ring. */
     size_t known_count;                               /* Ever. */
+    /* Apart from the right ones, so that guesses cannot evict those. */
+    struct wrong_password wrong[WRONG_PASSWORDS_MAX];
+    uint64_t wrong_uses;
 
     struct list changes; /* user_change.c: all that are under way. */
     struct audit_limit audit_limits[AUDIT_EVENT_COUNT];

@@ -54,18 +54,49 @@ static bool has_current_salt(const struct login_attempt *attempt)
            memcmp(&user->record.salt, &attempt->job.salt, sizeof attempt->job.salt) == 0;
 }
 
-/* ---- passwords that were right ---- */
+/* ---- passwords that were hashed ---- */
 
 static bool recognise(struct login_attempt *attempt)
 {
-    const struct directory *directory = attempt->directory;
+    struct directory *directory = attempt->directory;
     for (size_t i = 0; i < directory->known_count && i < KNOWN_PASSWORDS_MAX; i++) {
         if (password_hash_equal(&directory->known[i].fingerprint, &attempt->fingerprint)) {
             attempt->job.hash = directory->known[i].hash;
             return true;
         }
     }
+    for (size_t i = 0; i < WRONG_PASSWORDS_MAX; i++) {
+        struct wrong_password *wrong = &directory->wrong[i];
+        if (wrong->last_use != 0 &&
+            password_hash_equal(&wrong->password.fingerprint, &attempt->fingerprint)) {
+            wrong->last_use = ++directory->wrong_uses;
+            attempt->job.hash = wrong->password.hash;
+            return true;
+        }
+    }
     return false;
+}
+
+/* Replaces the least recently used one. */
+static void remember_wrong(const struct login_attempt *attempt)
+{
+    struct directory *directory = attempt->directory;
+    struct wrong_password *oldest = &directory->wrong[0];
+    for (size_t i = 1; i < WRONG_PASSWORDS_MAX; i++) {
+        oldest = directory->wrong[i].last_use < oldest->last_use ? &directory->wrong[i] : oldest;
+    }
+    *oldest = (struct wrong_password){.password = {attempt->fingerprint, attempt->job.hash},
+                                      .last_use = ++directory->wrong_uses};
+    memcpy(oldest->user, attempt->name, sizeof oldest->user);
+}
+
+void login_forget_wrong_passwords(struct directory *directory, const char *user)
+{
+    for (size_t i = 0; i < WRONG_PASSWORDS_MAX; i++) {
+        if (strcmp(directory->wrong[i].user, user) == 0) {
+            directory->wrong[i] = (struct wrong_password){0};
+        }
+    }
 }
 
 static void remember(const struct login_attempt *attempt)
@@ -149,6 +180,7 @@ static void on_hashed(struct password_job *job)
     if (user != NULL && user_accepts(user, &job->hash)) {
         remember(attempt);
     } else if (has_current_salt(attempt)) {
+        remember_wrong(attempt);
         put_off_host(attempt);
     }
     pass_turn(attempt);
@@ -163,9 +195,21 @@ static void on_hashed(struct password_job *job)
     heap_free(attempt);
 }
 
+/* A name that cannot log in has a fixed salt too. Otherwise the time of a repeated password would
+ * show which users exist. */
+static struct password_salt salt_of_name(const struct password_hasher *hasher, struct bytes name)
+{
+    struct password_salt salt = hasher->new_salt(hasher->context);
+    const struct password_hash hash =
+        hasher->fingerprint(hasher->context, &(struct password_salt){0}, name);
+    memcpy(salt.bytes, hash.bytes, sizeof salt.bytes);
+    return salt;
+}
+
 /* `user` is NULL where no password will do: that takes as long as a wrong one. */
 static struct login_attempt *attempt_new(struct session *session,
                                          const struct user *user,
+                                         struct bytes name,
                                          struct bytes password)
 {
     struct directory *directory = session->front->directory;
@@ -182,10 +226,10 @@ static struct login_attempt *attempt_new(struct session *session,
         memcpy(attempt->name, user->record.name, sizeof attempt->name);
     }
     memcpy(attempt->password, password.data, password.size);
-    attempt->job = (struct password_job){.salt = user != NULL ? user->record.salt
-                                                              : hasher->new_salt(hasher->context),
-                                         .password = bytes_of(attempt->password, password.size),
-                                         .done = on_hashed};
+    attempt->job =
+        (struct password_job){.salt = user != NULL ? user->record.salt : salt_of_name(hasher, name),
+                              .password = bytes_of(attempt->password, password.size),
+                              .done = on_hashed};
     attempt->fingerprint = hasher->fingerprint(hasher->context, &attempt->job.salt, password);
     return attempt;
 }
@@ -205,7 +249,7 @@ bool login_prepare(struct session *session, struct bytes name, struct bytes pass
         password.size > PASSWORD_SIZE_MAX) {
         return true; /* No hash would change the answer. */
     }
-    struct login_attempt *attempt = attempt_new(session, user, password);
+    struct login_attempt *attempt = attempt_new(session, user, name, password);
     login->attempt = attempt;
     if (password_hash_equal(&attempt->fingerprint, &login->fingerprint)) {
         attempt->job.hash = login->proof; /* No guess: this session has shown that it knows it. */

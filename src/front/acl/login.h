@@ -4,11 +4,12 @@
  *
  * A hash takes a good part of a second, so a session holds its command until the hasher is done and
  * then serves it again. Passwords that were right are remembered by a fingerprint: a pool of
- * connections, or HTTP with its password in every request, pays once.
+ * connections, or HTTP with its password in every request, pays once. Recent wrong ones are
+ * remembered too, so a client that repeats an old password holds up nobody.
  *
  * That memory must not make guessing cheap: "no answer at once" means "wrong" to whoever hangs up
  * and tries the next one. So attempts for one user take turns, also those that would be recognised,
- * and a hash is finished though its client has gone. Each wrong guess costs a whole hash before the
+ * and a hash is finished though its client has gone. Each new guess costs a whole hash before the
  * next is looked at. Other users, and connections that have logged in, do not wait for that.
  */
 #ifndef Q_FRONT_ACL_LOGIN_H
@@ -17,6 +18,7 @@
 #include "front/acl/audit.h"
 #include "front/acl/password.h"
 
+struct directory;
 struct session;
 
 /* Part of a session. All zero: it has not logged in. */
@@ -42,5 +44,7 @@ int login_finish(struct session *session, struct bytes name);
 #define LOGIN_BUSY_TEXT "a login from this address has just failed; this one was not looked at"
 /* Forgets the attempt, if there is one. */
 void login_cancel(struct session *session);
+/* Call it when that user has changed or is deleted. */
+void login_forget_wrong_passwords(struct directory *directory, const char *user);
 
 #endif

@@ -250,6 +250,46 @@ TEST(a_wrong_guess_costs_a_hash_though_its_client_hangs_up)
     end();
 }
 
+/* Whether a login that fails needs a hash. */
+static bool costs_a_hash(const char *line)
+{
+    bench_send(bench, line);
+    const bool is_hashed = !list_is_empty(&jobs);
+    REQUIRE(says("", "-WRONGPASS"));
+    return is_hashed;
+}
+
+TEST(a_repeated_wrong_password_costs_no_hash_until_its_user_changes)
+{
+    begin(SESSION_RESP);
+    EXPECT(costs_a_hash("AUTH app old\r\n") && !costs_a_hash("AUTH app old\r\n"));
+    EXPECT(costs_a_hash("AUTH nobody old\r\n") && !costs_a_hash("AUTH nobody old\r\n"));
+    EXPECT(costs_a_hash("AUTH another old\r\n"));
+    as_root("ACL SETUSER other on");
+    EXPECT(!costs_a_hash("AUTH app old\r\n"));
+    as_root("ACL SETUSER app -get");
+    EXPECT(costs_a_hash("AUTH app old\r\n"));
+    as_root("ACL SETUSER app >old");
+    as_root("ACL SETUSER nobody on >old");
+    EXPECT(says("AUTH app old", "+OK") && says("AUTH nobody old", "+OK"));
+    end();
+}
+
+TEST(guesses_evict_neither_a_right_password_nor_a_wrong_one_in_use)
+{
+    begin(SESSION_RESP);
+    EXPECT(says("AUTH app pw", "+OK") && costs_a_hash("AUTH app old\r\n"));
+    session_free(connect_from("a:2", SESSION_RESP));
+    for (int i = 0; i < WRONG_PASSWORDS_MAX; i++) {
+        char line[32];
+        (void)snprintf(line, sizeof line, "AUTH app guess%d\r\n", i);
+        EXPECT(costs_a_hash(line) && !costs_a_hash("AUTH app old\r\n"));
+    }
+    EXPECT(costs_a_hash("AUTH app guess0\r\n"));
+    EXPECT(bench_says(bench, "AUTH app pw\r\n", "+OK\r\n"));
+    end();
+}
+
 TEST(a_password_proves_nothing_for_a_later_command)
 {
     begin(SESSION_RESP);
@@ -511,6 +551,8 @@ TEST_MAIN(CASE(an_existing_admin_keeps_its_password_unless_nobody_could_change_u
           CASE(what_was_queued_is_not_done_after_its_right_has_gone),
           CASE(a_login_lasts_as_long_as_its_password),
           CASE(a_wrong_guess_costs_a_hash_though_its_client_hangs_up),
+          CASE(a_repeated_wrong_password_costs_no_hash_until_its_user_changes),
+          CASE(guesses_evict_neither_a_right_password_nor_a_wrong_one_in_use),
           CASE(a_password_proves_nothing_for_a_later_command),
           CASE(a_request_from_before_the_map_is_judged_by_the_map),
           CASE(a_change_that_was_overtaken_is_decided_anew),
