@@ -160,6 +160,22 @@ static bool arguments_fit(struct calls *calls,
     return do_fit;
 }
 
+/* Describes the size limit that the last command has exceeded; NULL = none. */
+static const char *exceeded_limit(const struct calls *calls, size_t reply_size)
+{
+    const struct evaluation *evaluation = calls->evaluation;
+    if (buf_size(&evaluation->writes) + buf_size(&calls->publications) > REQUEST_SIZE_MAX) {
+        return "the write commands and messages of a script or its transaction exceed 32 MiB";
+    }
+    if (reply_size > REPLY_SIZE_MAX) {
+        return "the reply to a command of a script or its transaction exceeds 64 MiB";
+    }
+    if (evaluation->machine->overlay.bytes > TRANSACTION_WRITES_MAX) {
+        return "a script or its transaction changes more than 128 MiB of stored data";
+    }
+    return NULL;
+}
+
 /* ---- execution ---- */
 
 static bool operate(struct calls *calls,
@@ -191,12 +207,10 @@ static bool operate(struct calls *calls,
         calls->has_written = true;
         overlay_recycle(&machine->overlay, 0);
     }
-    if (buf_size(&evaluation->writes) + buf_size(&calls->publications) > REQUEST_SIZE_MAX ||
-        own.size > REPLY_SIZE_MAX || machine->overlay.bytes > TRANSACTION_WRITES_MAX) {
+    const char *limit = exceeded_limit(calls, own.size);
+    if (limit != NULL) {
         buf_chop_to(reply, before);
-        reply_error(reply, "TOOBIG",
-                    "a script or its transaction reads, writes or publishes too much; "
-                    "nothing was done");
+        reply_error(reply, "TOOBIG", "%s; nothing was done", limit);
         return false;
     }
     return calls_fit_memory(calls, 0, reply, before);

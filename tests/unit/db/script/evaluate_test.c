@@ -120,6 +120,19 @@ TEST(a_script_that_is_ended_writes_nothing_and_one_that_fails_keeps_its_writes)
     scripted_close(&s);
 }
 
+TEST(a_script_that_writes_too_much_is_told_the_limit)
+{
+    struct scripted s;
+    scripted_open(&s);
+    sandbox_free(s.sandbox);
+    s.sandbox = sandbox_new(&(struct script_limits){.time_ms = 60000, .memory = (size_t)1 << 24});
+    s.host.value_size_max = 1000000;
+    EXPECT(says(&s, "local v = ('x'):rep(1e6) for i = 1, 40 do redis.call('set', i, v) end",
+                "exceed 32 MiB; nothing was done"));
+    EXPECT(line_says(&s.bench, RESP2, "EXISTS 1", ":0"));
+    scripted_close(&s);
+}
+
 TEST(a_script_that_scans_and_deletes_sees_its_own_writes_at_every_cursor)
 {
     struct scripted s;
@@ -295,5 +308,6 @@ TEST_MAIN(CASE(a_script_that_scans_and_deletes_sees_its_own_writes_at_every_curs
           CASE(the_entry_repeats_the_writes_and_holds_neither_script_nor_reads),
           CASE(an_entry_does_nothing_at_another_place_time_or_state),
           CASE(a_script_that_is_ended_writes_nothing_and_one_that_fails_keeps_its_writes),
+          CASE(a_script_that_writes_too_much_is_told_the_limit),
           CASE(the_slot_rule_and_the_acl_hold_inside_a_script),
           CASE(evaluated_scripts_displace_only_each_other_and_a_flush_takes_all))
