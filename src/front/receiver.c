@@ -4,6 +4,7 @@
 #include "front/pubsub/audience.h"
 #include "front/pubsub/inbox.h"
 #include "front/resp/resp_client_admin.h"
+#include "front/resp/resp_functions.h"
 #include "front/resp/script_caches.h"
 #include "front/resp/swap_gate.h"
 #include "front/session.h"
@@ -25,6 +26,8 @@ static void receive(void *context, struct bytes message, size_t room, struct buf
         audience_answer(front, message, answer);
     } else if (message.size > 0 && message.data[0] == REVOCATION_TAG) {
         revocation_receive(front, answer);
+    } else if (message.size > 0 && message.data[0] == RUNNING_FUNCTION_TAG) {
+        resp_functions_report_running(front, answer);
     } else if (message.size > 0 &&
                (message.data[0] == PUBLICATION_TAG || message.data[0] == ANNOUNCEMENT_TAG)) {
         inbox_receive(front, message, answer);

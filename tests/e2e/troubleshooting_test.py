@@ -201,7 +201,7 @@ def slow_rights():
     expect("secret" not in text and "mget\t(hidden) own:1" in text, text)
 
 
-@case("FUNCTION STATS names a running function, whose key is hidden like those of the slow log")
+@case("FUNCTION STATS at any node names a running function, whose key is hidden as in the slow log")
 def running_function():
     with connect(1) as client:
         client.ok("FUNCTION", "LOAD", "#!lua name=l\n"
@@ -210,8 +210,9 @@ def running_function():
         row = wait_until(lambda: first_row(follow("Which command", login="operator:any@"),
                                            "Running"), 30, "the function")
         equal(row[3:], ["spin", "(hidden)"])
-        with connect(int(row[1])) as other:
-            equal(other.ok("FUNCTION", "STATS")[1][:2], [b"name", b"spin"])
+        with connect(int(row[1]) % 3 + 1) as elsewhere, connect(int(row[1])) as other:
+            for asking in (elsewhere, other):
+                equal(asking.ok("FUNCTION", "STATS")[1][:2], [b"name", b"spin"])
             other.ok("FUNCTION", "KILL")
         contains(str(client.read()), "killed")
 

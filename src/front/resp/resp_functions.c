@@ -10,6 +10,7 @@
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_session.h"
 #include "front/resp/script_caches.h"
+#include "node/links/broadcast.h"
 #include "node/links/upgrade.h"
 #include "node/router/diagnosis.h"
 
@@ -23,9 +24,12 @@ struct function_task {
     struct node_request request;
     struct bytes *args; /* Owned. They borrow from the command or from `texts`, until `run` ends. */
     struct buf texts;   /* Of RESTORE. */
-    struct buf name;    /* The library that LOAD names, or the pattern of LIST. */
+    struct buf name;    /* LOAD: the library. LIST: the pattern. STATS: the oldest function. */
     bool has_pattern;
-    struct list link; /* In front->function_changes, while it waits for the leases. */
+    bool is_surveying; /* STATS waits for the nodes' running functions. */
+    struct broadcast survey;
+    uint64_t running_ms; /* STATS: of the function in `name`. */
+    struct list link;    /* In front->function_changes, while it waits for the leases. */
     struct revocation revocation;
     uint64_t generation; /* Of the catalog after the change; 0 until it waits. */
 };
@@ -123,35 +127,32 @@ static void reply_list(const struct function_task *task,
     buf_deinit(&libraries);
 }
 
-/* The oldest function that runs on this node. Its keys and arguments are left out. */
-static void reply_running(const struct router *router, struct buf *out)
+/* The function's keys and arguments are left out. */
+static void reply_running(const struct function_task *task, struct buf *out)
 {
-    struct running_script scripts[32];
-    const size_t count = node_running_scripts(router, scripts, sizeof scripts / sizeof *scripts);
-    for (size_t i = 0; i < count; i++) {
-        if (scripts[i].is_function) {
-            reply_map(out, 3);
-            reply_text(out, "name");
-            reply_bulk(out, scripts[i].name);
-            reply_text(out, "command");
-            reply_array(out, 2);
-            reply_text(out, "fcall");
-            reply_bulk(out, scripts[i].name);
-            reply_text(out, "duration_ms");
-            reply_integer(out, (int64_t)scripts[i].ms);
-            return;
-        }
+    const struct bytes name = buf_bytes(&task->name);
+    if (name.size == 0) {
+        reply_nil(out);
+        return;
     }
-    reply_nil(out);
+    reply_map(out, 3);
+    reply_text(out, "name");
+    reply_bulk(out, name);
+    reply_text(out, "command");
+    reply_array(out, 2);
+    reply_text(out, "fcall");
+    reply_bulk(out, name);
+    reply_text(out, "duration_ms");
+    reply_integer(out, (int64_t)task->running_ms);
 }
 
-static void reply_stats(const struct router *router, struct bytes catalog, struct buf *out)
+static void reply_stats(const struct function_task *task, struct bytes catalog, struct buf *out)
 {
     struct function_index index;
     function_index_init(&index, catalog);
     reply_map(out, 2);
     reply_text(out, "running_script");
-    reply_running(router, out);
+    reply_running(task, out);
     reply_text(out, "engines");
     reply_map(out, 1);
     reply_text(out, "LUA");
@@ -183,7 +184,7 @@ static void succeed(struct function_task *task, struct bytes rest)
     if (task->id == CMD_FUNCTION_LIST) {
         reply_list(task, catalog, &r, &reply);
     } else if (task->id == CMD_FUNCTION_STATS) {
-        reply_stats(task->front->node->router, catalog, &reply);
+        reply_stats(task, catalog, &reply);
     } else if (task->id == CMD_FUNCTION_DUMP) {
         reply_dump(&r, &reply);
     } else if (task->id == CMD_FUNCTION_FLUSH && catalog.size > 0) {
@@ -245,11 +246,66 @@ static void run(struct resp_task *base)
     }
 }
 
+void resp_functions_report_running(const struct front *front, struct buf *answer)
+{
+    struct running_script scripts[32];
+    const size_t count =
+        node_running_scripts(front->node->router, scripts, sizeof scripts / sizeof *scripts);
+    for (size_t i = 0; i < count; i++) {
+        if (scripts[i].is_function) {
+            buf_append_uint(answer, scripts[i].ms, sizeof(uint64_t));
+            buf_append(answer, scripts[i].name);
+            return;
+        }
+    }
+}
+
+static void on_running(struct broadcast *survey, struct bytes answer)
+{
+    struct function_task *task = LIST_ITEM(survey, struct function_task, survey);
+    struct reader r = reader_of(answer);
+    const uint64_t ms = read_u64(&r);
+    if (!r.failed && ms >= task->running_ms) {
+        task->running_ms = ms;
+        buf_clear(&task->name);
+        buf_append(&task->name, read_bytes(&r, reader_left(&r)));
+    }
+}
+
+static void on_surveyed(struct broadcast *survey)
+{
+    struct function_task *task = LIST_ITEM(survey, struct function_task, survey);
+    task->is_surveying = false;
+    run(&task->base);
+}
+
+/* STATS first finds the oldest running function: of all nodes from cluster version 5 on. */
+static void run_stats(struct resp_task *base)
+{
+    struct function_task *task = LIST_ITEM(base, struct function_task, base);
+    struct node *node = task->front->node;
+    if (node_has_version(node->ctx, CLUSTER_VERSION_5)) {
+        const uint8_t question = RUNNING_FUNCTION_TAG;
+        task->is_surveying = true;
+        task->survey =
+            (struct broadcast){.answered = on_running, .done = on_surveyed, .is_advisory = true};
+        links_broadcast(node->links, &task->survey, bytes_of(&question, 1));
+        return;
+    }
+    struct buf own = {0};
+    resp_functions_report_running(task->front, &own);
+    on_running(&task->survey, buf_bytes(&own));
+    buf_deinit(&own);
+    run(base);
+}
+
 static void abandon(struct resp_task *base)
 {
     struct function_task *task = LIST_ITEM(base, struct function_task, base);
     if (task->generation != 0) {
         list_remove(&task->link);
+    } else if (task->is_surveying) {
+        links_broadcast_cancel(task->front->node->links, &task->survey);
     } else {
         router_cancel(task->front->node->router, &task->request);
     }
@@ -444,8 +500,10 @@ struct resp_task *start_function(struct call *call)
         return NULL;
     }
     struct function_task *task = heap_alloc(sizeof *task);
-    task->base = (struct resp_task){
-        .run = run, .abandon = abandon, .runs_alone = (call->command->flags & COMMAND_WRITE) != 0};
+    task->base =
+        (struct resp_task){.run = call->command->id == CMD_FUNCTION_STATS ? run_stats : run,
+                           .abandon = abandon,
+                           .runs_alone = (call->command->flags & COMMAND_WRITE) != 0};
     task->front = call->resp->session->front;
     task->id = call->command->id;
     task->protocol = call->protocol;

@@ -6,7 +6,14 @@
 
 #include <stdint.h>
 
+struct buf;
 struct front;
+
+/* The broadcast by which FUNCTION STATS asks for running functions. */
+#define RUNNING_FUNCTION_TAG 'R'
+
+/* Appends this node's answer to it (docs/formats/peer-messages.md). */
+void resp_functions_report_running(const struct front *front, struct buf *answer);
 
 /* Acknowledges the changes whose wait is over. */
 void resp_functions_turn(struct front *front, uint64_t now_ms);
