@@ -21,7 +21,7 @@ nodes=${1:-3}
 port=${2:-7480}
 cat <<HINT
 Quorate: $nodes nodes on 127.0.0.1. Node i serves applications, as one Redis server, on port
-$((port + 3)) + 10 (i - 1). The three ports below are for Redis Cluster clients, HTTP and peers.
+$((port + 3)) + 10 (i - 1). The next port is for Redis Cluster libraries.
 Once "ready" is printed, open the console at http://127.0.0.1:$((port + 1))/ or try elsewhere:
 
   redis-cli -p $((port + 3)) set greeting hello

@@ -4,6 +4,7 @@
 
 #define KEPT_BITS    43
 #define DROPPED_BITS (62 - KEPT_BITS)
+#define TAG_SHIFT    (KEPT_BITS + 3)
 
 static uint64_t reverse(uint64_t bits)
 {
@@ -16,7 +17,7 @@ static uint64_t reverse(uint64_t bits)
 
 static bool is_reversed(uint64_t cursor)
 {
-    return cursor % 4 == 2 && cursor >> (KEPT_BITS + 3) == 0;
+    return cursor % 4 == 2 && cursor >> TAG_SHIFT == 0;
 }
 
 uint64_t key_cursor_boundary(uint64_t last, uint64_t next)
@@ -50,4 +51,20 @@ uint64_t key_cursor_place(uint64_t cursor)
 {
     return is_reversed(cursor) ? reverse(cursor >> 3) << DROPPED_BITS
                                : cursor >> 2 << KEY_PLACE_COARSE_BITS;
+}
+
+uint64_t key_cursor_with_tag(uint64_t cursor, uint8_t tag)
+{
+    return is_reversed(cursor) ? cursor | (uint64_t)tag << TAG_SHIFT : cursor;
+}
+
+bool key_cursor_take_tag(uint64_t *cursor, uint8_t *out_tag)
+{
+    const uint64_t untagged = *cursor & ~((uint64_t)KEY_CURSOR_TAG_MAX << TAG_SHIFT);
+    if (!is_reversed(untagged)) {
+        return false;
+    }
+    *out_tag = (uint8_t)(*cursor >> TAG_SHIFT);
+    *cursor = untagged;
+    return true;
 }

@@ -6,7 +6,8 @@
  *
  * `merged` marks a merged scan (node/router/scan_cursor.h). The second form has at most the 14
  * digits that Lua prints. Pages end at places with many trailing zeros, so it is usually far
- * shorter.
+ * shorter. A scan that is limited to some slots (db/slot_set.h) puts a tag of 7 bits above that
+ * form. The cursor then still fits a JavaScript number.
  */
 #ifndef Q_DB_KEY_CURSOR_H
 #define Q_DB_KEY_CURSOR_H
@@ -24,5 +25,12 @@ uint64_t key_cursor_of(uint64_t place, bool is_merged, bool has_version_4);
 bool key_cursor_is_short(uint64_t cursor);
 bool key_cursor_is_merged(uint64_t cursor);
 uint64_t key_cursor_place(uint64_t cursor);
+
+#define KEY_CURSOR_TAG_MAX 127
+
+/* Only the second form has room for a tag; other cursors are returned unchanged. */
+uint64_t key_cursor_with_tag(uint64_t cursor, uint8_t tag);
+/* Removes the tag, which is 0 if there is none. False: the cursor does not have the second form. */
+bool key_cursor_take_tag(uint64_t *cursor, uint8_t *out_tag);
 
 #endif

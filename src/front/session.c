@@ -40,6 +40,7 @@ const char *listener_mode_text(enum listener_mode mode)
     case LISTENER_CLUSTER: return "cluster";
     case LISTENER_STANDALONE: return "standalone";
     case LISTENER_SENTINEL: return "sentinel";
+    case LISTENER_REDIS_CLUSTER: return "redis-cluster";
     }
     return "";
 }

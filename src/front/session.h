@@ -50,10 +50,21 @@ enum moved_rule {
 const char *moved_rule_text(enum moved_rule rule);
 
 /* What a listener presents the cluster as. */
-enum listener_mode { LISTENER_CLUSTER, LISTENER_STANDALONE, LISTENER_SENTINEL };
+enum listener_mode {
+    LISTENER_CLUSTER,
+    LISTENER_STANDALONE,
+    LISTENER_SENTINEL,
+    LISTENER_REDIS_CLUSTER
+};
 
-/* "cluster", "standalone", "sentinel". */
+/* "cluster", "standalone", "sentinel", "redis-cluster". */
 const char *listener_mode_text(enum listener_mode mode);
+
+/* The mode that INFO and HELLO report: one of the three that Redis has. */
+static inline enum listener_mode listener_mode_reported(enum listener_mode mode)
+{
+    return mode == LISTENER_REDIS_CLUSTER ? LISTENER_CLUSTER : mode;
+}
 
 /* A door for RESP clients. */
 struct front_listener {
@@ -126,7 +137,8 @@ struct front {
     /* The first is the default one; none = that one alone. */
     struct front_listener listeners[LISTENERS_MAX];
     size_t listener_count;
-    const char *data_directory; /* For INFO and CONFIG GET dir. */
+    struct topology *topologies; /* Owned list (front/resp/topology.h). */
+    const char *data_directory;  /* For INFO and CONFIG GET dir. */
     /* This node's place among the cluster's first ones, for dialects that number their servers. */
     unsigned place;
     int64_t last_ring_time;      /* That the dialect `ring` gave a value. */

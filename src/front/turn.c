@@ -13,6 +13,7 @@
 #include "front/resp/resp_transfer.h"
 #include "front/resp/script_caches.h"
 #include "front/resp/swap_gate.h"
+#include "front/resp/topology.h"
 #include "front/tracking/tracking.h"
 
 static void sample_rates(const struct front *front, uint64_t now_ms)
@@ -37,6 +38,7 @@ void front_turn(struct front *front)
     if (front->directory != NULL) {
         directory_turn(front->directory);
     }
+    topologies_turn(front, now_ms);
     notifiers_turn(front);
     inbox_turn(front, now_ms);
     failover_turn(front, now_ms);
@@ -81,4 +83,5 @@ void front_stop(struct front *front)
     transfers_stop(front);
     audience_stop(front);
     script_caches_stop(front);
+    topologies_stop(front);
 }

@@ -363,7 +363,8 @@ int server_open_doors(struct server *server, char *error, size_t error_size)
         door->front->mode = config->mode;
         door->front->master =
             config->mode == LISTENER_SENTINEL ? &front->listeners[config->master] : NULL;
-        door->front->shows_two_masters = server->config.has_default_shards;
+        door->front->shows_two_masters =
+            server->config.has_default_shards && config->mode != LISTENER_REDIS_CLUSTER;
         door->front->ignores_trailing = config->ignores_trailing;
         door->front->names_redis = config->names_redis;
         door->front->unix_path = config->unix_path[0] != '\0' ? config->unix_path : NULL;

@@ -48,6 +48,19 @@ def standalone_ports():
         equal(resp(dev.standalone(2), "GET", "a"), b"1")
 
 
+@case("each node has a Redis Cluster port, unless that is taken")
+def redis_cluster_ports():
+    with Dev(2) as dev:
+        ports = [dev.redis_cluster(node) for node in dev.all_nodes()]
+        contains(dev.process.stdout(), f"libraries: redis://127.0.0.1:{ports[0]}")
+        equal(resp(dev.resp(1), "SET", "a", "1"), "OK")
+        wait_until(lambda: sum(resp(port, "DBSIZE") for port in ports) == 1, 30, "one key in sum")
+    dev = Dev(1)
+    with socket.create_server(("127.0.0.1", dev.redis_cluster(1))), dev:
+        contains(dev.process.stderr(), "no Redis Cluster ports, because port")
+        equal(resp(dev.standalone(1), "SET", "a", "1"), "OK")
+
+
 @case("a cluster whose stand-alone port is taken says so, and runs without")
 def standalone_port_taken():
     dev = Dev(1)

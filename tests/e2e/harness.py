@@ -508,6 +508,9 @@ class Ports:
     def standalone(self, node):
         return self.resp(node) + 3
 
+    def redis_cluster(self, node):
+        return self.resp(node) + 4
+
     def all_nodes(self):
         return range(1, self.nodes + 1)
 

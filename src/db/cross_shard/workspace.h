@@ -20,6 +20,7 @@ struct workspace_shard {
     group_id group;
     struct shard_state state;
     bool is_loaded;                /* `state` is that of a read or a grant that still holds. */
+    bool is_uncounted;             /* In: DBSIZE leaves its keys out. */
     struct buf writes;             /* After a complete run: its write set. */
     struct workspace_key *wanting; /* The keys whose pages the last run has missed, as a list. */
 
@@ -73,8 +74,9 @@ struct workspace {
     struct machine_caches *caches;     /* Of the node, borrowed; may be NULL. */
     struct command_memory *memory;     /* Of the node, borrowed; NULL = it has no budget. */
     uint64_t shards_memory_max;        /* The lowest limit of its shards' replicas; 0 = none. */
-    uint64_t writes_granted; /* By workspace_reserve_writes, above the usual bound; else 0. */
-    bool has_all_shards;     /* They are locked as wholes. */
+    uint64_t writes_granted;      /* By workspace_reserve_writes, above the usual bound; else 0. */
+    const struct slot_set *slots; /* As in struct evaluation. */
+    bool has_all_shards;          /* They are locked as wholes. */
     bool has_watch_failed;
     bool has_version_4;  /* Of the cluster, as of the last run. */
     bool has_tiny_parts; /* For tests: small collections are transferred in several parts. */

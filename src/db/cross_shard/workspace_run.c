@@ -282,6 +282,15 @@ static void count_keys(const struct workspace *workspace, struct layout *layout)
     }
 }
 
+static uint64_t sum_uncounted_keys(const struct workspace *workspace)
+{
+    uint64_t sum = 0;
+    for (size_t i = 0; workspace->slots != NULL && i < workspace->shard_count; i++) {
+        sum += workspace->shards[i]->is_uncounted ? workspace->shards[i]->state.key_count : 0;
+    }
+    return sum;
+}
+
 /* The node knows the key by its real shard. */
 static void note_conflict(void *context, group_id group, struct bytes key, bool is_in_entry)
 {
@@ -420,6 +429,8 @@ enum run_result workspace_run(struct workspace *workspace,
     machine_borrow(&machine, &scratch->memory);
     evaluation->machine = &machine;
     evaluation->has_all_shards = workspace->has_all_shards;
+    evaluation->slots = workspace->slots;
+    evaluation->uncounted_keys = sum_uncounted_keys(workspace);
     request.flags &= ~(uint32_t)REQUEST_PACK_ID;
     buf_clear(&workspace->reply);
     begin_trial(workspace);

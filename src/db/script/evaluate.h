@@ -64,6 +64,10 @@ struct evaluation {
     bool has_all_shards;   /* The machine shows the keys of all of several shards. */
     key_visit_fn note_key; /* If set, it is told the keys of the script's commands. */
     void *note_context;
+    /* With has_all_shards: the slots that commands on all keys cover (NULL = all), and the number
+     * of keys that the other slots had at the start. */
+    const struct slot_set *slots;
+    uint64_t uncounted_keys;
 
     /* Results. */
     struct script_usage usage;

@@ -5,6 +5,7 @@
 #include "db/machine/layered.h"
 #include "db/machine/machine_private.h"
 #include "db/script/calls.h"
+#include "db/slot_set.h"
 
 #define KEY_STEPS 40
 /* More keys than this would outlast the default time limit. */
@@ -51,9 +52,19 @@ static size_t read_page(struct calls *calls, struct request *scan, struct buf *k
     scan->a = 0;
     const bool has_keys = calls->err == Q_OK && reply_read(&r, &item) && reply_read(&r, &item) &&
                           bytes_to_int64(item.bytes, &scan->a) && reply_read(&r, &item);
-    buf_append(keys, read_bytes(&r, reader_left(&r)));
+    const struct bytes found = read_bytes(&r, reader_left(&r));
+    const struct slot_set *slots = calls->evaluation->slots;
+    size_t count = has_keys ? (size_t)item.integer : 0;
+    if (slots == NULL || !has_keys) {
+        buf_append(keys, found);
+    } else {
+        count = slot_set_filter_keys(slots, found, keys);
+        if (scan->a != 0) {
+            scan->a = (int64_t)(slot_set_next_place(slots, (uint64_t)scan->a) % KEY_PLACE_END);
+        }
+    }
     buf_deinit(&page);
-    return has_keys ? (size_t)item.integer : 0;
+    return count;
 }
 
 void calls_scan(struct calls *calls, const struct request *asked)
@@ -62,6 +73,11 @@ void calls_scan(struct calls *calls, const struct request *asked)
     struct request scan = *asked;
     scan.op = OP_SCAN;
     struct buf keys = {0};
+    uint64_t untagged = (uint64_t)scan.a;
+    uint8_t tag = 0;
+    if (calls->evaluation->slots != NULL && key_cursor_take_tag(&untagged, &tag)) {
+        scan.a = (int64_t)untagged;
+    }
     if (key_cursor_is_short((uint64_t)scan.a)) {
         scan.a = (int64_t)key_cursor_place((uint64_t)scan.a);
     } else if ((uint64_t)scan.a >= KEY_PLACE_END) {
@@ -137,7 +153,9 @@ void calls_count_keys(struct calls *calls)
     uint64_t count = 0;
     uint64_t expiring = 0;
     if (machine_count_keys(calls->evaluation->machine, &count, &expiring)) {
-        reply_integer(&calls->reply, (int64_t)count);
+        const bool has_flushed = calls->evaluation->machine->overlay.hidden[0] > 0;
+        const uint64_t others = has_flushed ? 0 : calls->evaluation->uncounted_keys;
+        reply_integer(&calls->reply, count > others ? (int64_t)(count - others) : 0);
     } else {
         reply_error(&calls->reply, "ERR", "the number of keys is not known at the moment");
     }

@@ -4,9 +4,11 @@
 #include "base/os/heap.h"
 #include "db/machine/notify.h"
 #include "db/notification_channel.h"
+#include "db/slot_set.h"
 #include "front/acl/directory.h"
 #include "front/acl/selectors.h"
 #include "front/resp/resp_session.h"
+#include "front/resp/topology.h"
 #include "front/watch/feed.h"
 
 #include <stdio.h>
@@ -120,9 +122,11 @@ static void publish_found(const struct followed *followed)
 {
     const struct settings *settings = &followed->feed.front->settings;
     struct reader r = reader_of(buf_bytes(&followed->feed.found));
+    const struct slot_set *slots = topology_slots(followed->subscriber->resp);
     struct change_event event;
     while (change_event_read(&r, &event)) {
-        const bool is_wanted = settings_notify(settings, event_class(event.name));
+        const bool is_wanted = settings_notify(settings, event_class(event.name)) &&
+                               (slots == NULL || slot_set_has(slots, slot_of_key(event.key)));
         if (is_wanted && settings_notify(settings, 'K')) {
             publish(followed, "keyspace", event.key, event.name);
         }

@@ -4,10 +4,12 @@
 #include "base/prng.h"
 #include "db/machine/meter.h"
 #include "db/reply.h"
+#include "db/slot_set.h"
 #include "front/resp/resp_causal.h"
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_session.h"
 #include "front/resp/resp_task.h"
+#include "front/resp/topology.h"
 #include "node/context/facts.h"
 #include "node/control/health/routing.h"
 
@@ -25,8 +27,9 @@ struct key_walk {
     struct router *router; /* Borrowed. */
     struct node_request request;
     keyspace_id keyspace;
-    struct token *token; /* Borrowed: the session's. */
-    struct buf pattern;  /* Owned; RANDOMKEY has none. */
+    struct token *token;    /* Borrowed: the session's. */
+    struct buf pattern;     /* Owned; RANDOMKEY has none. */
+    struct slot_set *slots; /* Owned; NULL = all. */
     bool wants_one;
     bool begins_anew; /* At the end RANDOMKEY goes on from the beginning. */
     int protocol;
@@ -49,6 +52,7 @@ static void free_walk(struct key_walk *walk)
     buf_deinit(&walk->found);
     buf_deinit(&walk->answer);
     buf_deinit(&walk->lap_pick);
+    heap_free(walk->slots);
     heap_free(walk);
 }
 
@@ -169,6 +173,7 @@ static void ask_once(struct key_walk *walk)
                                           .b = walk->wants_one ? SAMPLE_COUNT : PAGE_COUNT,
                                           .args = &pattern,
                                           .arg_count = !walk->wants_one},
+                              .slots = walk->slots,
                               .token = walk->token,
                               .done = on_page,
                               .owner = walk};
@@ -211,6 +216,11 @@ static struct key_walk *begin(struct call *call)
     walk->keyspace = call->keyspace->id;
     walk->token = resp_causal_token(call->resp);
     walk->protocol = call->protocol;
+    const struct slot_set *slots = topology_slots(call->resp);
+    if (slots != NULL) {
+        walk->slots = heap_alloc_raw(sizeof *slots);
+        *walk->slots = *slots;
+    }
     return walk;
 }
 

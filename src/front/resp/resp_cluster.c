@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "base/os/heap.h"
 #include "front/resp/resp_handlers.h"
+#include "front/resp/topology.h"
 
 #include <stdio.h>
 
@@ -32,7 +33,8 @@ struct shown_node {
 
 struct picture {
     const struct front *front;
-    keyspace_id keyspace; /* That the connection has selected. */
+    const struct topology *topology; /* With mode=redis-cluster it decides the roles; else NULL. */
+    keyspace_id keyspace;            /* That the connection has selected. */
     uint64_t cluster_id;
     node_id self;
     node_id borrower; /* Shown as the master of CLUSTER_LENT_SLOT; NODE_NONE = nobody is. */
@@ -46,6 +48,10 @@ struct picture {
 static void view_at(const struct picture *picture, size_t place, struct node_shard_view *out_view)
 {
     node_shard_view_at(picture->front->node->control, picture->keyspace, place, out_view);
+    if (picture->topology != NULL) {
+        out_view->leader = topology_master_at(picture->topology, place);
+        out_view->term = topology_epoch(picture->topology);
+    }
 }
 
 static struct shown_node *node_of(struct picture *picture, node_id id)
@@ -83,6 +89,11 @@ static void show_node(struct picture *picture,
     node->is_up = peer->connected || peer->id == picture->self;
     node->is_shown =
         cluster_address(picture->front, call->resp->session->listener, peer->id, &node->address);
+    if (picture->topology != NULL) {
+        node->follows = topology_master_of(picture->topology, peer->id);
+        node->is_shown &= node->follows != NODE_NONE;
+        node->is_up = topology_is_up(picture->topology, peer->id) || peer->id == picture->self;
+    }
     const char *colon = strrchr(peer->address, ':');
     int64_t port = 0;
     if (colon != NULL && bytes_to_int64(bytes_of_text(colon + 1), &port)) {
@@ -114,6 +125,7 @@ static struct picture *picture_new(const struct call *call)
     struct picture *picture =
         heap_alloc(sizeof *picture + (status->peer_count + 1) * sizeof picture->nodes[0]);
     picture->front = front;
+    picture->topology = topology_of(call->resp);
     picture->keyspace = call->resp->keyspace;
     picture->cluster_id = status->cluster_id;
     picture->self = status->self;
@@ -154,6 +166,24 @@ static bool is_shown_replica(struct picture *picture, node_id id)
     return node->is_shown && node->is_up && !is_leading(node);
 }
 
+/* Writes the replicas that CLUSTER SLOTS lists for a run, and returns their number. */
+static size_t list_replicas(struct picture *picture,
+                            const struct node_shard_view *view,
+                            node_id out[CLUSTER_NODES_MAX])
+{
+    const bool has_topology = picture->topology != NULL;
+    const size_t candidates = has_topology ? picture->node_count : view->replica_count;
+    size_t count = 0;
+    for (size_t i = 0; i < candidates && count < CLUSTER_NODES_MAX; i++) {
+        const node_id id = has_topology ? picture->nodes[i].id : view->replicas[i];
+        if ((!has_topology || picture->nodes[i].follows == view->leader) &&
+            is_shown_replica(picture, id)) {
+            out[count++] = id;
+        }
+    }
+    return count;
+}
+
 static void print_slots_node(struct call *call, struct picture *picture, node_id id)
 {
     const struct shown_node *node = node_of(picture, id);
@@ -175,18 +205,14 @@ void answer_cluster_slots(struct call *call)
         struct node_shard_view view;
         view_at(picture, i, &view);
         const node_id leader = shown_leader(picture, &view);
-        size_t replicas = 0;
-        for (size_t j = 0; j < view.replica_count; j++) {
-            replicas += is_shown_replica(picture, view.replicas[j]) ? 1 : 0;
-        }
-        resp_print_array(call->out, 3 + replicas);
+        node_id replicas[CLUSTER_NODES_MAX];
+        const size_t replica_count = list_replicas(picture, &view, replicas);
+        resp_print_array(call->out, 3 + replica_count);
         resp_print_integer(call->out, view.first_slot);
         resp_print_integer(call->out, view.last_slot);
         print_slots_node(call, picture, leader);
-        for (size_t j = 0; j < view.replica_count; j++) {
-            if (is_shown_replica(picture, view.replicas[j])) {
-                print_slots_node(call, picture, view.replicas[j]);
-            }
+        for (size_t j = 0; j < replica_count; j++) {
+            print_slots_node(call, picture, replicas[j]);
         }
     }
     heap_free(picture);
@@ -339,6 +365,7 @@ static void append_node(struct buf *out, struct picture *picture, const struct s
 {
     char id[CLUSTER_NODE_ID_SIZE];
     char follows[CLUSTER_NODE_ID_SIZE] = "-";
+    const char *down = picture->topology != NULL ? ",fail" : ",fail?";
     cluster_node_id(picture->cluster_id, node->id, id);
     if (!is_master(node)) {
         cluster_node_id(picture->cluster_id, node->follows, follows);
@@ -346,7 +373,7 @@ static void append_node(struct buf *out, struct picture *picture, const struct s
     buf_append_format(out, "%s %s:%u@%u %s%s%s %s 0 0 %llu %s", id, node->address.host,
                       (unsigned)node->address.port, node->peer_port,
                       node->id == picture->self ? "myself," : "",
-                      is_master(node) ? "master" : "slave", node->is_up ? "" : ",fail?", follows,
+                      is_master(node) ? "master" : "slave", node->is_up ? "" : down, follows,
                       (unsigned long long)node->term, node->is_up ? "connected" : "disconnected");
     append_slots(out, picture, node->id);
 }
@@ -422,6 +449,17 @@ void answer_cluster_replicas(struct call *call)
 
 /* --- INFO, MYID, KEYSLOT, LINKS, HELP --- */
 
+/* Whether the run has a known leader. A topology counts leaderless shards as served. */
+static bool is_served(const struct picture *picture, size_t place)
+{
+    const struct node *node = picture->front->node;
+    struct node_shard_view view;
+    node_shard_view_at(node->control, picture->keyspace, place, &view);
+    return view.leader != NODE_NONE ||
+           (picture->topology != NULL &&
+            node_keyspace(node->ctx, picture->keyspace)->engine == CLUSTER_ENGINE_LEADERLESS);
+}
+
 void answer_cluster_info(struct call *call)
 {
     struct picture *picture = picture_new(call);
@@ -433,7 +471,7 @@ void answer_cluster_info(struct call *call)
         view_at(picture, i, &view);
         const size_t slots = (size_t)(view.last_slot - view.first_slot) + 1;
         assigned += slots;
-        led += view.leader != NODE_NONE ? slots : 0;
+        led += is_served(picture, i) ? slots : 0;
         epoch = view.term > epoch ? view.term : epoch;
     }
     size_t masters = 0;

@@ -7,6 +7,8 @@
  * cannot be shown are shown as this node's, which sends requests on or parks them: no slot is ever
  * without a node, no node without host and port.
  *
+ * With mode=redis-cluster, front/resp/topology.h chooses the masters instead.
+ *
  * MOVED is answered instead of sending a request on, only before anything was done with it, and
  * only to who is sure to understand (call_redirects).
  */

@@ -334,7 +334,8 @@ static void print_setting(const struct front *front, const struct setting *setti
 /* The one setting that depends on the listener. */
 static struct setting cluster_enabled(const struct call *call)
 {
-    const bool is_cluster = call->resp->session->listener->mode == LISTENER_CLUSTER;
+    const bool is_cluster =
+        listener_mode_reported(call->resp->session->listener->mode) == LISTENER_CLUSTER;
     return (struct setting){"cluster-enabled", .value = is_cluster ? "yes" : "no",
                             .why_fixed = BY_FLAG};
 }

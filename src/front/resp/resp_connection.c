@@ -6,6 +6,7 @@
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_isolation.h"
 #include "front/resp/resp_session.h"
+#include "front/resp/topology.h"
 
 static void print_ok(struct call *call)
 {
@@ -68,9 +69,12 @@ static void print_greeting(struct call *call)
     resp_print_text(out, "id");
     resp_print_integer(out, (int64_t)client_id(call->resp));
     resp_print_text(out, "mode");
-    resp_print_text(out, listener_mode_text(session->listener->mode));
+    resp_print_text(out, listener_mode_text(listener_mode_reported(session->listener->mode)));
     resp_print_text(out, "role");
-    resp_print_text(out, isolation_affects(call->resp) ? "replica" : "master");
+    struct client_address master;
+    const bool is_replica =
+        isolation_affects(call->resp) || topology_is_replica(call->resp, &master);
+    resp_print_text(out, is_replica ? "replica" : "master");
     resp_print_text(out, "modules");
     resp_print_array(out, 0);
 }

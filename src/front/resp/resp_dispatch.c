@@ -22,6 +22,7 @@
 #include "front/resp/resp_scripts.h"
 #include "front/resp/resp_select.h"
 #include "front/resp/resp_sentinel.h"
+#include "front/resp/topology.h"
 #include "front/subcommand.h"
 #include "front/tracking/tracking.h"
 
@@ -349,6 +350,9 @@ static void submit(struct call *call, enum run run, struct resp_batch *batch)
     slot->run = run;
     if (op_has(call->request.op, COMMAND_MAY_HAVE_SCRIPT)) {
         resp_publish_number(slot);
+    }
+    if (resp->session->listener->mode == LISTENER_REDIS_CLUSTER) {
+        topology_limit_request(resp, &slot->node_request);
     }
     if (resp->tracker != NULL) {
         tracking_submit(slot, call);

@@ -448,8 +448,10 @@ static bool take_list(struct function_task *task, const struct call *call, struc
 /* A cluster client sends each change to every master that it knows. */
 static bool may_come_from_cluster_client(const struct call *call)
 {
-    return call->resp->session->listener->mode != LISTENER_STANDALONE &&
-           call->keyspace->shard_count > 1;
+    const enum listener_mode mode = call->resp->session->listener->mode;
+    return mode == LISTENER_REDIS_CLUSTER
+               ? keyspace_has_several_shards(call->keyspace)
+               : mode != LISTENER_STANDALONE && call->keyspace->shard_count > 1;
 }
 
 static bool take_arguments(struct function_task *task, const struct call *call, struct buf *error)

@@ -12,6 +12,7 @@
 #include "front/resp/resp_sentinel.h"
 #include "front/resp/resp_session.h"
 #include "front/resp/resp_slow.h"
+#include "front/resp/topology.h"
 #include "front/tracking/tracking.h"
 #include "node/control/health/placement_view.h"
 
@@ -77,7 +78,7 @@ static void info_server(struct buf *out, const struct report *report)
     buf_append_format(
         out, "# Server\r\nredis_version:%s\r\nredis_mode:%s\r\n",
         redis_version_text(node_has_version(report->front->node->ctx, CLUSTER_VERSION_4)),
-        listener_mode_text(report->listener->mode));
+        listener_mode_text(listener_mode_reported(report->listener->mode)));
     buf_append_format(out, "quorate_version:%s\r\nrun_id:%s\r\ntcp_port:%u\r\n", QUORATE_VERSION,
                       report->front->run_id, (unsigned)listener->port);
     buf_append_format(out, "process_id:%ld\r\nuptime_in_seconds:%llu\r\nuptime_in_days:%llu\r\n",
@@ -264,14 +265,21 @@ static void info_errorstats(struct buf *out, const struct report *report)
 }
 
 /* Every node takes every command, so to a client each one is a master without replicas. One that
- * is isolated is a replica that has lost its master. */
+ * is isolated is a replica that has lost its master. With mode=redis-cluster the topology decides.
+ */
 static void info_replication(struct buf *out, const struct report *report)
 {
     buf_append_text(out, "# Replication\r\n");
-    buf_append_text(out, isolation_affects(report->session->resp)
-                             ? "role:slave\r\nmaster_host:?\r\nmaster_port:0\r\n"
-                               "master_link_status:down\r\nmaster_sync_in_progress:0\r\n"
-                             : "role:master\r\n");
+    struct client_address master = {.host = "?"};
+    const bool is_isolated = isolation_affects(report->session->resp);
+    if (is_isolated || topology_is_replica(report->session->resp, &master)) {
+        buf_append_format(out,
+                          "role:slave\r\nmaster_host:%s\r\nmaster_port:%u\r\n"
+                          "master_link_status:%s\r\nmaster_sync_in_progress:0\r\n",
+                          master.host, (unsigned)master.port, is_isolated ? "down" : "up");
+    } else {
+        buf_append_text(out, "role:master\r\n");
+    }
     buf_append_format(out,
                       "connected_slaves:0\r\nmaster_replid:%s\r\nmaster_repl_offset:0\r\n"
                       "master_failover_state:no-failover\r\nrepl_backlog_active:0\r\n",
@@ -286,7 +294,7 @@ static void info_sentinel(struct buf *out, const struct report *report)
 static void info_cluster(struct buf *out, const struct report *report)
 {
     buf_append_format(out, "# Cluster\r\ncluster_enabled:%d\r\n",
-                      report->listener->mode == LISTENER_CLUSTER ? 1 : 0);
+                      listener_mode_reported(report->listener->mode) == LISTENER_CLUSTER ? 1 : 0);
 }
 
 static void print_description(struct buf *out, const struct cluster_keyspace *keyspace)
@@ -548,6 +556,7 @@ static void run(struct resp_task *base)
                                                            .level = LEVEL_LOCAL,
                                                            .keyspace = count->keyspace,
                                                            .a = DBSIZE_AT_ONCE},
+                                               .slots = topology_slots(census->session->resp),
                                                .timeout_ms = COUNT_WAIT_MS,
                                                .done = on_count,
                                                .owner = census};

@@ -104,8 +104,8 @@ static bool find_scope(struct call *call, struct call_scope *out_scope)
         .value_size_max =
             call->keyspace->value_size_max < here ? call->keyspace->value_size_max : here,
         .may_redirect = call_may_redirect(call),
-        .has_newer_replies = session->listener->mode == LISTENER_STANDALONE &&
-                             node_has_version(ctx, CLUSTER_VERSION_3),
+        .has_newer_replies =
+            session->listener->mode != LISTENER_CLUSTER && node_has_version(ctx, CLUSTER_VERSION_3),
         .lacks_version_4 = !node_has_version(ctx, CLUSTER_VERSION_4),
         .crosses_shards = keyspace_crosses_shards(ctx, call->keyspace)};
     return true;

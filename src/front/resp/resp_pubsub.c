@@ -1,5 +1,5 @@
 /* PUBSUB: asks every node about its subscriptions (front/pubsub/channels.h), and merges the
- * answers. */
+ * answers. With mode=redis-cluster it asks only this node, because the client adds them up. */
 #include "base/os/heap.h"
 #include "front/pubsub/channels.h"
 #include "front/resp/resp_handlers.h"
@@ -109,7 +109,16 @@ static void on_done(struct broadcast *broadcast)
 static void run(struct resp_task *base)
 {
     struct survey *survey = LIST_ITEM(base, struct survey, base);
-    links_broadcast(survey->links, &survey->broadcast, buf_bytes(&survey->question));
+    const struct session *session = base->slot->resp->session;
+    if (session->listener->mode != LISTENER_REDIS_CLUSTER) {
+        links_broadcast(survey->links, &survey->broadcast, buf_bytes(&survey->question));
+        return;
+    }
+    struct buf answer = {0};
+    pubsub_receive(session->front, buf_bytes(&survey->question), BROADCAST_ANSWERS_MAX, &answer);
+    on_answer(&survey->broadcast, buf_bytes(&answer));
+    buf_deinit(&answer);
+    on_done(&survey->broadcast);
 }
 
 static void abandon(struct resp_task *base)

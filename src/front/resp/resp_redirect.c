@@ -3,6 +3,7 @@
 #include "base/mark.h"
 #include "db/same_point.h"
 #include "front/resp/resp_cluster.h"
+#include "front/resp/topology.h"
 
 static bool is_same_text(const char *a, const char *b)
 {
@@ -57,20 +58,26 @@ static bool understands_moved(const struct resp_session *resp)
     return resp->knows_cluster;
 }
 
-/* Is this node as good a place as the leader? A read that a client sends to a replica on purpose
- * must not be sent back and forth for ever: it is answered, by way of the leader. */
-static bool is_wanted_here(const struct call *call,
-                           const struct node_shard_view *view,
-                           node_id self)
+/* The node that MOVED should name; NODE_NONE = this one is as good. A read that a client sends to a
+ * replica on purpose is served there, or it would be redirected for ever. */
+static node_id redirect_target(const struct call *call, uint16_t slot)
 {
-    if (view->leader == NODE_NONE || view->leader == self) {
-        return true;
-    }
+    const struct session *session = call->resp->session;
     const bool reads_here =
         call->request.level == LEVEL_LOCAL ||
         (call->request.level == LEVEL_CAUSAL && !op_writes(call->command->op)) ||
         (call->resp->reads_here && (call->command->flags & COMMAND_READONLY) != 0);
-    return reads_here && node_shard_view_has(view, self);
+    if (session->listener->mode == LISTENER_REDIS_CLUSTER) {
+        return topology_redirect(call->resp, slot, reads_here);
+    }
+    const struct node *node = session->front->node;
+    const node_id self = node_self(node->ctx);
+    struct node_shard_view view;
+    if (!node_shard_view_of(node->control, call->keyspace->id, slot, &view) ||
+        view.leader == self || (reads_here && node_shard_view_has(&view, self))) {
+        return NODE_NONE;
+    }
+    return view.leader;
 }
 
 static bool leaves_transaction_slot(const struct call *call, uint16_t slot)
@@ -108,11 +115,9 @@ Q_NOINLINE bool call_redirects(struct call *call)
         return true;
     }
     struct front_listener *listener = call->resp->session->listener;
-    struct node_shard_view view;
+    const node_id target = redirect_target(call, slot);
     struct client_address address;
-    if (!node_shard_view_of(front->node->control, call->keyspace->id, slot, &view) ||
-        is_wanted_here(call, &view, node_self(front->node->ctx)) ||
-        !cluster_address(front, listener, view.leader, &address)) {
+    if (target == NODE_NONE || !cluster_address(front, listener, target, &address)) {
         return false;
     }
     /* A client cannot learn where a prefix is, so such keys are forwarded. */
@@ -129,5 +134,6 @@ bool call_may_redirect(const struct call *call)
 {
     /* Who computes slots where keys do not go by them would be sent the wrong way. */
     return understands_moved(call->resp) && call->keyspace->placement == CLUSTER_PLACEMENT_SLOTS &&
-           call->keyspace->engine != CLUSTER_ENGINE_LEADERLESS;
+           (call->keyspace->engine != CLUSTER_ENGINE_LEADERLESS ||
+            call->resp->session->listener->mode == LISTENER_REDIS_CLUSTER);
 }

@@ -8,6 +8,7 @@
 #include "front/resp/resp_isolation.h"
 #include "front/resp/resp_sentinel.h"
 #include "front/resp/resp_session.h"
+#include "front/resp/topology.h"
 #include "node/control/lifecycle/checkpoint.h"
 
 #include <stdio.h>
@@ -33,14 +34,16 @@ void answer_role(struct call *call)
         resp_print_text(call->out, SENTINEL_MASTER_NAME);
         return;
     }
-    if (isolation_affects(call->resp)) {
-        /* A replica that has lost its master. */
+    /* An isolated node is a replica that has lost its master. */
+    struct client_address master = {.host = "?"};
+    const bool is_isolated = isolation_affects(call->resp);
+    if (is_isolated || topology_is_replica(call->resp, &master)) {
         resp_print_array(call->out, 5);
         resp_print_text(call->out, "slave");
-        resp_print_text(call->out, "?");
-        resp_print_integer(call->out, 0);
-        resp_print_text(call->out, "connect");
-        resp_print_integer(call->out, -1);
+        resp_print_text(call->out, master.host);
+        resp_print_integer(call->out, master.port);
+        resp_print_text(call->out, is_isolated ? "connect" : "connected");
+        resp_print_integer(call->out, is_isolated ? -1 : 0);
         return;
     }
     resp_print_array(call->out, 3);

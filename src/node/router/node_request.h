@@ -30,6 +30,9 @@ struct node_request {
     bool only_here; /* In, leaderless SCAN: shards without a copy here are left out. */
     /* In: the shard of a CHANGES, an ACKNOWLEDGED or a DBSIZE; 0 = the whole keyspace. */
     group_id only_group;
+    /* In: the slots (db/slot_set.h) that SCAN, DBSIZE, KEYS and RANDOMKEY cover; NULL = all. A
+     * script or transaction borrows them for as long as the node runs. */
+    const struct slot_set *slots;
     /* In and out: the client's causal token, which the reply advances. Borrowed until `done`; may
      * be NULL. */
     struct token *token;

@@ -15,7 +15,9 @@
 #include "base/check.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
+#include "db/key_cursor.h"
 #include "db/reply.h"
+#include "db/slot_set.h"
 #include "node/context/context.h"
 #include "node/links/upgrade.h"
 #include "node/raft/groups.h"
@@ -44,6 +46,7 @@ struct scan {
     struct node_request *whole; /* Borrowed. */
     struct buf pattern;         /* Owned copy. */
     bool has_pattern;
+    struct slot_set *slots; /* Owned copy; NULL = all. */
     struct request request; /* As the client's, but for the pattern. */
     uint64_t deadline_ms;
     uint64_t cursor; /* Where the page begins. */
@@ -90,7 +93,41 @@ static void scan_free(struct scan *scan)
     buf_deinit(&scan->found);
     buf_deinit(&scan->pattern);
     buf_deinit(&scan->reply);
+    heap_free(scan->slots);
     heap_free(scan);
+}
+
+/* Whether the scan can jump over the slots that it does not cover. */
+static bool skips_slots(const struct scan *scan)
+{
+    return scan->slots != NULL && scan->order == SCAN_BY_PLACE;
+}
+
+static uint64_t client_cursor(const struct scan *scan, uint64_t cursor)
+{
+    if (skips_slots(scan) && cursor != 0) {
+        cursor = slot_set_next_place(scan->slots, cursor) % KEY_PLACE_END;
+    }
+    cursor = scan_cursor_for_client(node_cluster_version(scan->router->ctx), scan->order, cursor);
+    const bool has_tag =
+        scan->slots != NULL && node_has_version(scan->router->ctx, CLUSTER_VERSION_4);
+    return has_tag ? key_cursor_with_tag(cursor, slot_set_tag(scan->slots)) : cursor;
+}
+
+/* Appends the array of the keys found earlier and `count` more. */
+static void append_keys(const struct scan *scan, size_t count, struct bytes keys, struct buf *out)
+{
+    if (scan->slots == NULL) {
+        reply_array(out, scan->found_count + count);
+        buf_append(out, buf_bytes(&scan->found));
+        buf_append(out, keys);
+        return;
+    }
+    struct buf kept = {0};
+    const size_t earlier = slot_set_filter_keys(scan->slots, buf_bytes(&scan->found), &kept);
+    reply_array(out, earlier + slot_set_filter_keys(scan->slots, keys, &kept));
+    buf_append(out, buf_bytes(&kept));
+    buf_deinit(&kept);
 }
 
 /* Takes over `reply`, and returns it with the keys of the groups passed and the cursor that clients
@@ -108,12 +145,10 @@ static struct buf for_client(const struct scan *scan, struct buf *reply)
     }
     struct buf out = {0};
     uint8_t text[20];
-    cursor = scan_cursor_for_client(node_cluster_version(scan->router->ctx), scan->order, cursor);
+    cursor = client_cursor(scan, cursor);
     reply_array(&out, 2);
     reply_bulk(&out, bytes_of(text, bytes_from_int64((int64_t)cursor, text)));
-    reply_array(&out, scan->found_count + count);
-    buf_append(&out, buf_bytes(&scan->found));
-    buf_append(&out, keys);
+    append_keys(scan, count, keys, &out);
     buf_deinit(reply);
     return out;
 }
@@ -256,6 +291,17 @@ static void begin_page(struct scan *scan)
     scan->order = scan_order_of(keyspace, node_cluster_version(ctx), scan->cursor);
     const bool is_merged = scan_merges(keyspace, scan->order);
     scan->is_merged = is_merged;
+    if (skips_slots(scan) && scan->cursor < KEY_PLACE_END) {
+        const uint64_t place = slot_set_next_place(scan->slots, scan->cursor);
+        if (place == KEY_PLACE_END) {
+            /* An empty last page, for which no group is asked. */
+            scan->is_merged = false;
+            scan->stop = (struct scan_stop){.place_end = KEY_PLACE_END};
+            scan_page_init(&scan->page, &scan->request);
+            return;
+        }
+        scan->cursor = place;
+    }
     if (is_merged ? !scan_merged_place(scan->order, scan->cursor, &scan->stop.place)
                   : !scan_stop_at(ctx, keyspace->id, scan->cursor, &scan->stop)) {
         reply_error(&scan->reply, "ERR", "invalid cursor");
@@ -426,8 +472,12 @@ bool scan_submit(struct router *router, struct node_request *whole)
     }
     const struct cluster_keyspace *keyspace = node_keyspace(router->ctx, request->keyspace);
     const bool is_merged = scan_merges(keyspace, scan_order_of(keyspace, CLUSTER_VERSION_2, 0));
-    const uint64_t cursor =
-        scan_cursor_from_client(node_cluster_version(router->ctx), (uint64_t)request->a);
+    uint64_t cursor = (uint64_t)request->a;
+    uint8_t tag = 0;
+    if (whole->slots != NULL && node_has_version(router->ctx, CLUSTER_VERSION_4)) {
+        (void)key_cursor_take_tag(&cursor, &tag); /* The caller has chosen the slots. */
+    }
+    cursor = scan_cursor_from_client(node_cluster_version(router->ctx), cursor);
     const size_t shard_count = is_merged ? cluster_keyspace_shards(keyspace) : 1;
     const size_t part_count = shard_count < PARTS_MAX ? shard_count : PARTS_MAX;
     struct scan *scan = heap_alloc(sizeof *scan + part_count * sizeof *scan->parts);
@@ -439,6 +489,10 @@ bool scan_submit(struct router *router, struct node_request *whole)
     scan->has_pattern = request->arg_count > 0;
     if (scan->has_pattern) {
         buf_append(&scan->pattern, request->args[0]);
+    }
+    if (whole->slots != NULL) {
+        scan->slots = heap_alloc_raw(sizeof *scan->slots);
+        *scan->slots = *whole->slots;
     }
     const uint32_t timeout_ms =
         whole->timeout_ms > 0 ? whole->timeout_ms : router->ctx->options.request_timeout_ms;

@@ -23,6 +23,7 @@
 #include "db/command.h"
 #include "db/flush.h"
 #include "db/reply.h"
+#include "db/slot_set.h"
 #include "node/context/context.h"
 #include "node/raft/groups.h"
 #include "node/router/pipeline_lanes.h"
@@ -201,7 +202,7 @@ static void gather_done(const struct scatter *scatter, struct buf *out)
     const enum reply_kind kind = first_item(&scatter->parts[0]).kind;
     if (kind == REPLY_ARRAY) {
         (scatter->spread == SPREAD_KEYS ? gather_array : gather_two_sums)(scatter, out);
-    } else if (kind == REPLY_INTEGER) {
+    } else if (kind == REPLY_INTEGER || scatter->part_count == 0) {
         gather_sum(scatter, out);
     } else {
         reply_status(out, "OK");
@@ -435,15 +436,18 @@ static void plan_keys(struct scatter *scatter, const struct request *request)
     heap_free(of_route);
 }
 
-/* All groups of the keyspace. */
+/* All groups of the keyspace, or those that count for the request's slots. */
 static void plan_all(struct scatter *scatter, const struct request *request)
 {
     const struct cluster_map *map = scatter->router->ctx->view.map;
     const struct cluster_keyspace *keyspace =
         node_keyspace(scatter->router->ctx, request->keyspace);
+    const struct placement *placement = view_placement(&scatter->router->ctx->view, keyspace->id);
+    const struct slot_set *slots = scatter->whole->slots;
     scatter->parts = heap_alloc((map->shard_count + 1) * sizeof *scatter->parts);
     for (size_t i = 0; i < map->shard_count; i++) {
-        if (map->shards[i].keyspace == keyspace->id) {
+        if (map->shards[i].keyspace == keyspace->id &&
+            (slots == NULL || slot_set_counts_shard(slots, placement, map->shards[i].group))) {
             scatter->parts[scatter->part_count++].group = map->shards[i].group;
         }
     }
@@ -541,7 +545,8 @@ bool scatter_submit(struct router *router, struct node_request *whole)
     const struct request request = whole->request;
     const bool is_leaderless =
         spread == SPREAD_KEYS && keyspace_is_leaderless(router->ctx, request.keyspace);
-    if (spread != SPREAD_REPLICAS && !is_leaderless && is_in_one_group(router->ctx, &request)) {
+    const bool may_stay_whole = spread != SPREAD_REPLICAS && whole->slots == NULL;
+    if (may_stay_whole && !is_leaderless && is_in_one_group(router->ctx, &request)) {
         return false;
     }
     struct scatter *scatter = heap_alloc(sizeof *scatter);
@@ -558,7 +563,7 @@ bool scatter_submit(struct router *router, struct node_request *whole)
     } else {
         plan_all(scatter, &request);
     }
-    if (scatter->part_count <= 1 && spread != SPREAD_REPLICAS) {
+    if (scatter->part_count <= 1 && may_stay_whole) {
         scatter_free(scatter);
         return false;
     }

@@ -56,7 +56,7 @@ static bool read_moved(const char *text, enum moved_rule *out_moved)
 static bool read_mode(const char *text, enum listener_mode *out_mode)
 {
     static const enum listener_mode modes[] = {LISTENER_CLUSTER, LISTENER_STANDALONE,
-                                               LISTENER_SENTINEL};
+                                               LISTENER_SENTINEL, LISTENER_REDIS_CLUSTER};
     for (size_t i = 0; i < sizeof modes / sizeof modes[0]; i++) {
         if (strcmp(text, listener_mode_text(modes[i])) == 0) {
             *out_mode = modes[i];
@@ -172,7 +172,7 @@ static bool take_part(const struct reading *reading,
     }
     if (strcmp(key, "mode") == 0) {
         if (entry->has_mode || !read_mode(value, &config->mode)) {
-            return fail(reading, "mode: once, one of cluster|standalone|sentinel");
+            return fail(reading, "mode: once, one of cluster|standalone|sentinel|redis-cluster");
         }
         entry->has_mode = true;
         return true;
@@ -211,6 +211,9 @@ static bool read_entry(const struct reading *reading, char *text, struct entry *
     }
     if (entry->config.mode == LISTENER_STANDALONE && entry->config.moved == MOVED_ALWAYS) {
         return fail(reading, "mode=standalone never answers MOVED: leave moved=always out");
+    }
+    if (entry->config.mode == LISTENER_REDIS_CLUSTER && !entry->has_moved) {
+        entry->config.moved = MOVED_ALWAYS;
     }
     if (entry->has_unix_mode && entry->config.unix_path[0] == '\0') {
         return fail(reading, "unix-mode= needs unix=");

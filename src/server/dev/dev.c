@@ -45,8 +45,8 @@ static const struct option_spec specs[] = {
     {"dir", OPTION_PATH, false, DEV_DIRECTORY_DEFAULT, "where data, logs and pid files go", 0, 0,
      NULL},
     {"base-port", OPTION_NUMBER, false, "7480",
-     "first of node 1's four ports: Redis, HTTP, peer and stand-alone Redis; each further node's "
-     "are 10 higher",
+     "first of node 1's five ports: Redis, HTTP, peer, stand-alone Redis and Redis Cluster; each "
+     "further node's are 10 higher",
      1, 65535 - DEV_PORTS_PER_NODE *NODES_MAX, NULL},
     {"profile", OPTION_CHOICE, false, "", "run one of the five older systems", 0, 0,
      "raft-keys|ring|partitioned|sharded|replicas"},
@@ -167,16 +167,41 @@ static bool write_own_pid(const struct dev *dev)
            pwrite(dev->lock_fd, text, (size_t)length, 0) == length;
 }
 
+static bool flags_contain(const struct dev_launch *launch, const char *text)
+{
+    for (size_t i = 0; i < launch->flag_count; i++) {
+        if (strstr(launch->flags[i], text) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Whether every node's port at `offset` is free. If not, it warns that there will be none. */
+static bool has_free_ports(const struct dev *dev, unsigned offset, const char *kind)
+{
+    for (size_t i = 0; i < dev->layout.count; i++) {
+        const uint16_t port = (uint16_t)(dev->layout.children[i].port + offset);
+        if (!dev_port_is_free(port)) {
+            (void)fprintf(stderr,
+                          "quorate dev: there will be no %s ports, because port %u is in use; "
+                          "--base-port chooses other ports\n",
+                          kind, port);
+            return false;
+        }
+    }
+    return true;
+}
+
 /* A flag for the stand-alone listener would override listeners from the environment or a file, and
  * conflict with one of the same name. */
 static bool has_own_listeners(const struct dev_launch *launch)
 {
     bool has_own = getenv("QUORATE_LISTENER") != NULL || getenv("QUORATE_CONFIG") != NULL;
     for (size_t i = 0; i < launch->flag_count; i++) {
-        has_own |= strncmp(launch->flags[i], "--config", strlen("--config")) == 0 ||
-                   strstr(launch->flags[i], "name=standalone") != NULL;
+        has_own |= strncmp(launch->flags[i], "--config", strlen("--config")) == 0;
     }
-    return has_own;
+    return has_own || flags_contain(launch, "name=standalone");
 }
 
 /* The cluster runs without stand-alone ports if it cannot have them, as earlier releases did. */
@@ -190,17 +215,22 @@ static bool can_open_standalone(const struct dev *dev)
                               "your configuration\n");
         return false;
     }
-    for (size_t i = 0; i < dev->layout.count; i++) {
-        const uint16_t port = (uint16_t)(dev->layout.children[i].port + DEV_STANDALONE_OFFSET);
-        if (!dev_port_is_free(port)) {
-            (void)fprintf(stderr,
-                          "quorate dev: there will be no stand-alone ports, because port %u is in "
-                          "use; --base-port chooses other ports\n",
-                          port);
-            return false;
-        }
-    }
-    return true;
+    return has_free_ports(dev, DEV_STANDALONE_OFFSET, "stand-alone");
+}
+
+/* Whether a flag after `--` names an address with that port. */
+static bool flags_use_port(const struct dev_launch *launch, unsigned port)
+{
+    char text[16];
+    (void)snprintf(text, sizeof text, ":%u", port);
+    return flags_contain(launch, text);
+}
+
+static bool can_open_redis_cluster(const struct dev *dev)
+{
+    return dev->launch.has_standalone && !flags_contain(&dev->launch, "name=redis-cluster") &&
+           !flags_use_port(&dev->launch, dev->layout.children[0].port + DEV_REDIS_CLUSTER_OFFSET) &&
+           has_free_ports(dev, DEV_REDIS_CLUSTER_OFFSET, "Redis Cluster");
 }
 
 static bool plan_layout(struct dev *dev, const struct options *options)
@@ -249,6 +279,7 @@ static bool plan(struct dev *dev, const struct options *options)
                                       .flags = options->rest,
                                       .flag_count = options->rest_count};
     dev->launch.has_standalone = can_open_standalone(dev);
+    dev->launch.has_redis_cluster = can_open_redis_cluster(dev);
     return true;
 }
 

@@ -5,6 +5,20 @@
 #include <errno.h>
 #include <string.h>
 
+static void print_urls(const struct dev_layout *layout,
+                       const char *secure,
+                       unsigned offset,
+                       FILE *out)
+{
+    for (size_t i = 0; i < layout->count; i++) {
+        if (!layout->children[i].has_left) {
+            (void)fprintf(out, " redis%s://127.0.0.1:%u", secure,
+                          layout->children[i].port + offset);
+        }
+    }
+    (void)fprintf(out, "\n");
+}
+
 static void print_native(const struct dev_layout *layout,
                          const struct dev_launch *launch,
                          FILE *out)
@@ -12,13 +26,11 @@ static void print_native(const struct dev_layout *layout,
     const char *secure = launch->certs != NULL ? "s" : "";
     if (launch->has_standalone) {
         (void)fprintf(out, "for applications, as one Redis server:");
-        for (size_t i = 0; i < layout->count; i++) {
-            if (!layout->children[i].has_left) {
-                (void)fprintf(out, " redis%s://127.0.0.1:%u", secure,
-                              layout->children[i].port + DEV_STANDALONE_OFFSET);
-            }
-        }
-        (void)fprintf(out, "\n");
+        print_urls(layout, secure, DEV_STANDALONE_OFFSET, out);
+    }
+    if (launch->has_redis_cluster) {
+        (void)fprintf(out, "for Redis Cluster libraries:");
+        print_urls(layout, secure, DEV_REDIS_CLUSTER_OFFSET, out);
     }
     for (size_t i = 0; i < layout->count; i++) {
         const struct dev_child *child = &layout->children[i];

@@ -256,6 +256,14 @@ bool dev_child_start(struct dev_child *child,
                        child->port + DEV_STANDALONE_OFFSET);
         words[count++] = standalone;
     }
+    char redis_cluster[96];
+    if (launch->has_redis_cluster) {
+        (void)snprintf(
+            redis_cluster, sizeof redis_cluster,
+            "--listener=name=redis-cluster,listen=127.0.0.1:%u,mode=redis-cluster,hello=redis",
+            child->port + DEV_REDIS_CLUSTER_OFFSET);
+        words[count++] = redis_cluster;
+    }
     char cells[32];
     if (launch->cell_count > 1) {
         (void)snprintf(cells, sizeof cells, "--cells=%zu", launch->cell_count);

@@ -12,8 +12,9 @@
 #include <sys/types.h>
 
 #define DEV_PORTS_PER_NODE 10 /* Node i: RESP at base + 10 (i - 1), HTTP one up, peers two up. */
-/* From a node's RESP port to its stand-alone port. */
-#define DEV_STANDALONE_OFFSET 3U
+/* From a node's RESP port to its stand-alone port, and to its Redis Cluster port. */
+#define DEV_STANDALONE_OFFSET    3U
+#define DEV_REDIS_CLUSTER_OFFSET 4U
 
 /* Leaves room for a profile's further nodes, and for their peer ports 10,000 higher. */
 #define DEV_PROFILE_PORT_MAX 55000
@@ -65,7 +66,8 @@ struct dev_launch {
     size_t flag_count;
     size_t memory_split; /* Nodes that share the memory budget; 0 = `flags` say it. */
     size_t cell_count;
-    bool has_standalone; /* Each node opens a stand-alone port. */
+    bool has_standalone;    /* Each node opens a stand-alone port. */
+    bool has_redis_cluster; /* Each node opens a port with mode=redis-cluster. */
 };
 
 /* Makes the child's directories. False: `error` says why not. */

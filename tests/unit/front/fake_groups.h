@@ -58,6 +58,19 @@ int64_t node_random_cursor(const struct node_context *ctx, keyspace_id keyspace,
     return (int64_t)(random >> 2);
 }
 
+struct cluster_members node_preferred_leaders(const struct node_context *ctx, group_id group)
+{
+    (void)ctx;
+    (void)group;
+    return (struct cluster_members){0};
+}
+
+bool node_takes_clients(const struct control *control, node_id id)
+{
+    (void)control;
+    return id != NODE_NONE;
+}
+
 bool node_shard_view_has(const struct node_shard_view *view, node_id id)
 {
     for (size_t i = 0; i < view->replica_count; i++) {

@@ -2,10 +2,14 @@
 #include "node/control/health/routing.h"
 
 #include "base/check.h"
+#include "core/cluster/leadership.h"
 #include "node/context/context.h"
 #include "node/control/health/local_status.h"
+#include "node/control/health/reachability.h"
 #include "node/control/state.h"
 #include "node/links/links.h"
+#include "node/links/peer_health.h"
+#include "node/links/peers.h"
 #include "node/raft/groups.h"
 #include "node/raft/replica.h"
 
@@ -118,4 +122,35 @@ bool node_shard_view_has(const struct node_shard_view *view, node_id id)
         }
     }
     return false;
+}
+
+struct cluster_members node_preferred_leaders(const struct node_context *ctx, group_id group)
+{
+    const struct cluster_map *map = ctx->view.map;
+    const struct cluster_shard *shard = cluster_map_shard(map, group);
+    struct cluster_members preferred = {0};
+    if (shard == NULL) {
+        return preferred;
+    }
+    const node_id pinned = cluster_pinned_leader(map, shard);
+    if (pinned != NODE_NONE) {
+        preferred.nodes[preferred.count++] = pinned;
+    }
+    struct cluster_members order;
+    (void)cluster_leader_order(map, shard, &order); /* Only the order matters. */
+    for (int pass = 0; pass < 2; pass++) {
+        for (size_t i = 0; i < order.count; i++) {
+            const node_id id = order.nodes[i];
+            if (id != pinned && cluster_node_evicts_leaders(map, id) == (pass == 1)) {
+                preferred.nodes[preferred.count++] = id;
+            }
+        }
+    }
+    return preferred;
+}
+
+bool node_takes_clients(const struct control *control, node_id id)
+{
+    const struct peer *peer = links_peer(control->links, id);
+    return node_is_up(control, id) && (peer == NULL || !peer_is_stopped(peer));
 }

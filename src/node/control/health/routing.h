@@ -48,6 +48,12 @@ bool node_shard_view_of(const struct control *control,
                         struct node_shard_view *out_view);
 /* True when `id` is among the replicas. */
 bool node_shard_view_has(const struct node_shard_view *view, node_id id);
+/* A shard's replicas, in the order in which the map wants them to lead: the pinned one first, and
+ * those that evict leaders last. None if there is no such shard. */
+struct cluster_members node_preferred_leaders(const struct node_context *ctx, group_id group);
+/* Whether clients should be sent to a node: it is up, by the rule that all nodes share, and its
+ * process is not known to have ended. */
+bool node_takes_clients(const struct control *control, node_id id);
 
 #define LISTENER_NAME_SIZE 32  /* With its terminator. */
 #define CLIENT_HOST_SIZE   256 /* A DNS name or a numeric address, and its terminator. */

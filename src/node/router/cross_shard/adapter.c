@@ -140,6 +140,12 @@ static group_id locate(void *context, keyspace_id id, struct bytes key)
     return node_group_of_key(router->ctx, id, key);
 }
 
+static const struct placement *placement(void *context, keyspace_id id)
+{
+    const struct router *router = context;
+    return view_placement(&router->ctx->view, id);
+}
+
 static bool next_shard(void *context, keyspace_id id, size_t *at, group_id *out_group)
 {
     const struct router *router = context;
@@ -266,6 +272,7 @@ struct cross_shard *cross_shard_new(struct router *router)
         .grants_at_release = grants_at_release,
         .keyspace = keyspace,
         .locate = locate,
+        .placement = placement,
         .next_shard = next_shard,
         .is_gone = is_gone,
         .learn = learn,
@@ -507,6 +514,7 @@ static struct member_order order_of(const struct node_context *ctx, struct node_
                   .deadline_ms = request->deadline_ms,
                   .waited_ms = request->turned_away >= LOCKED_TRIES_MAX ? WAITED_MS : 0,
                   .token = request->token,
+                  .slots = request->slots,
                   .done = transaction_done,
                   .paused = transaction_paused,
                   .advanced = transaction_advanced,

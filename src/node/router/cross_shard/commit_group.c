@@ -375,6 +375,7 @@ void commit_group_start(struct grouping *grouping, struct member_queue *queue)
         now_ms + min_u64(time_until(group->deadline_ms, now_ms) / HOLD_PART, HOLD_MS_MAX);
     const struct transaction_order *first = &member_at(group->members.next)->order;
     struct transaction_order order = {.keyspace = first->keyspace,
+                                      .slots = first->slots,
                                       .request = first->request,
                                       .request_id = first->request_id,
                                       .deadline_ms = group->deadline_ms,

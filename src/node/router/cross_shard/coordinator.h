@@ -42,9 +42,10 @@ struct transaction_order {
     struct bytes request_id;       /* The one in it. */
     struct workspace_group *group; /* Borrowed until `done`; NULL = it is a single request. */
     uint64_t deadline_ms;
-    uint64_t waited_ms;         /* Counts toward its age. */
-    const struct token *token;  /* Copied; may be NULL. */
-    struct takeover_gate *gate; /* The one that admitted it. Borrowed; may be NULL. */
+    uint64_t waited_ms;           /* Counts toward its age. */
+    const struct token *token;    /* Copied; may be NULL. */
+    const struct slot_set *slots; /* As in struct node_request. */
+    struct takeover_gate *gate;   /* The one that admitted it. Borrowed; may be NULL. */
     void (*done)(void *owner, const struct transaction_end *end);
     /* It waits behind a lock on a whole shard. Returns the ms to add to its deadline. May be NULL.
      */

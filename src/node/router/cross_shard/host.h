@@ -64,6 +64,8 @@ struct cross_shard_host {
     /* NULL = it was dropped. Borrowed for this call. */
     const struct cluster_keyspace *(*keyspace)(void *context, keyspace_id id);
     group_id (*locate)(void *context, keyspace_id id, struct bytes key);
+    /* Called only for orders that have `slots`. */
+    const struct placement *(*placement)(void *context, keyspace_id id);
     /* The keyspace's shards, from *at 0 on. False: there are no more. */
     bool (*next_shard)(void *context, keyspace_id id, size_t *at, group_id *out_group);
     /* Whether a shard that this version of the map had has been removed. */

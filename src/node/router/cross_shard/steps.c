@@ -1,6 +1,7 @@
 /* The steps of one transaction: what it does next, given the answers to its last step. */
 #include "base/check.h"
 #include "base/min_max.h"
+#include "db/slot_set.h"
 #include "node/router/cross_shard/coordination.h"
 
 /* Between two attempts, and between two requests for a lock unless its queue is stalled. */
@@ -174,12 +175,17 @@ static group_id locate(void *context, struct bytes key)
 static void add_all_shards(struct coordination *transaction)
 {
     const struct cross_shard_host *host = transaction->coordinator->host;
+    const struct slot_set *slots = transaction->order.slots;
+    const struct placement *placement =
+        slots != NULL ? host->placement(host->context, transaction->order.keyspace) : NULL;
     group_id group = 0;
     for (size_t at = 0;
          host->next_shard(host->context, transaction->order.keyspace, &at, &group);) {
-        (void)workspace_shard_of(&transaction->workspace, group);
+        workspace_shard_of(&transaction->workspace, group)->is_uncounted =
+            slots != NULL && !slot_set_counts_shard(slots, placement, group);
     }
     transaction->workspace.has_all_shards = true;
+    transaction->workspace.slots = slots;
 }
 
 static void begin_attempt(struct coordination *transaction)
