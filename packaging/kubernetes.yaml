@@ -37,6 +37,7 @@ spec:
     - {name: https, port: 7481}
     - {name: peer, port: 7482}
     - {name: standalone, port: 7483}
+    - {name: redis-cluster, port: 7484}
 ---
 # For clients: the nodes that are ready.
 apiVersion: v1
@@ -50,6 +51,7 @@ spec:
     - {name: redis, port: 7480}
     - {name: https, port: 7481}
     - {name: standalone, port: 7483}
+    - {name: redis-cluster, port: 7484}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -114,7 +116,10 @@ spec:
             - {name: QUORATE_ADVERTISE, value: $(POD).$(DOMAIN)}
             - {name: QUORATE_URL, value: "https://$(POD).$(DOMAIN)"}
             - {name: QUORATE_LISTEN, value: "0.0.0.0:7480"}
-            - {name: QUORATE_LISTENER, value: "name=standalone,listen=0.0.0.0:7483,mode=standalone,hello=redis"}
+            - name: QUORATE_LISTENER
+              value: >-
+                name=standalone,listen=0.0.0.0:7483,mode=standalone,hello=redis
+                name=redis-cluster,listen=0.0.0.0:7484,mode=redis-cluster,hello=redis
             - {name: QUORATE_HTTP, value: "0.0.0.0:7481"}
             - {name: QUORATE_PEER, value: "0.0.0.0:7482"}
             - {name: QUORATE_TLS_CERT, value: /etc/quorate/tls/tls.crt}
@@ -126,6 +131,7 @@ spec:
             - {name: https, containerPort: 7481}
             - {name: peer, containerPort: 7482}
             - {name: standalone, containerPort: 7483}
+            - {name: redis-cluster, containerPort: 7484}
           lifecycle:
             preStop:
               exec:

@@ -19,6 +19,9 @@ resources:
 # Flags of `quorate serve` without their dashes, such as {shards: 8, bootstrap: never}.
 settings: {}
 
+# Open port 7484 for Redis Cluster libraries. Needs an image of 0.5.0 or later.
+redisCluster: true
+
 # How long a terminating pod keeps serving while a shard needs it for its majority.
 stopWaitSeconds: 300
 

@@ -49,8 +49,10 @@ def immutable():
     old = objects_of((ROOT / "tests" / "fixtures" / "kubernetes-0.3.0.yaml").read_text())
     new = objects_of((PACKAGING / "kubernetes.yaml").read_text())
     for key, each in old.items():
-        for field in {*each["spec"], *new[key]["spec"]} - {"template", "jobTemplate"}:
+        for field in {*each["spec"], *new[key]["spec"]} - {"template", "jobTemplate", "ports"}:
             equal(new[key]["spec"].get(field), each["spec"].get(field), f"{field} of {key}")
+        ports = each["spec"].get("ports", [])  # A service may gain ports.
+        equal(new[key]["spec"].get("ports", [])[:len(ports)], ports, f"ports of {key}")
 
 
 @case("wrong values are refused by name")

@@ -65,7 +65,12 @@ spec:
             - {name: QUORATE_ADVERTISE, value: $(POD).$(DOMAIN)}
             - {name: QUORATE_URL, value: "https://$(POD).$(DOMAIN)"}
             - {name: QUORATE_LISTEN, value: "0.0.0.0:7480"}
-            - {name: QUORATE_LISTENER, value: "name=standalone,listen=0.0.0.0:7483,mode=standalone,hello=redis"}
+            - name: QUORATE_LISTENER
+              value: >-
+                name=standalone,listen=0.0.0.0:7483,mode=standalone,hello=redis
+                {{- if .Values.redisCluster }}
+                name=redis-cluster,listen=0.0.0.0:7484,mode=redis-cluster,hello=redis
+                {{- end }}
             - {name: QUORATE_HTTP, value: "0.0.0.0:7481"}
             - {name: QUORATE_PEER, value: "0.0.0.0:7482"}
             - {name: QUORATE_TLS_CERT, value: /etc/quorate/tls/tls.crt}
@@ -80,6 +85,9 @@ spec:
             - {name: https, containerPort: 7481}
             - {name: peer, containerPort: 7482}
             - {name: standalone, containerPort: 7483}
+            {{- if .Values.redisCluster }}
+            - {name: redis-cluster, containerPort: 7484}
+            {{- end }}
           lifecycle:
             preStop:
               exec:

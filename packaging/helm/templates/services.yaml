@@ -14,6 +14,9 @@ spec:
     - {name: https, port: 7481}
     - {name: peer, port: 7482}
     - {name: standalone, port: 7483}
+    {{- if .Values.redisCluster }}
+    - {name: redis-cluster, port: 7484}
+    {{- end }}
 ---
 # For clients: the nodes that are ready.
 apiVersion: v1
@@ -25,3 +28,6 @@ spec:
     - {name: redis, port: 7480}
     - {name: https, port: 7481}
     - {name: standalone, port: 7483}
+    {{- if .Values.redisCluster }}
+    - {name: redis-cluster, port: 7484}
+    {{- end }}
