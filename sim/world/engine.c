@@ -60,6 +60,7 @@ static bool finish_job(void *context, enum flusher_need need, int *out_result)
 static void open_table(struct sim_engine *sim)
 {
     const struct table_options options = {.memory_max = sim->table_memory,
+                                          .gap_rows_min = 2,
                                           .flusher = {sim, start_job, finish_job}};
     sim->wrapped.inner = sim->table_memory > 0 ? table_new(sim->memory, &options) : sim->memory;
 }

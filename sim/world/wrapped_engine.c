@@ -11,6 +11,14 @@ static int wrapped_get(struct engine *engine, struct bytes key, struct engine_va
     return inner->ops->get(inner, key, out);
 }
 
+static int wrapped_get_at(struct engine *engine,
+                          struct engine_snapshot *snapshot,
+                          struct bytes key,
+                          struct engine_value *out_value)
+{
+    return engine_get_at(inner_of(engine), snapshot, key, out_value);
+}
+
 static struct engine_snapshot *wrapped_snapshot_new(struct engine *engine)
 {
     struct engine *inner = inner_of(engine);
@@ -42,6 +50,7 @@ void wrapped_engine_init(struct wrapped_engine *wrapped, struct engine *inner)
     wrapped->inner = inner;
     wrapped->ops = *inner->ops; /* Values and iterators are the inner engine's own. */
     wrapped->ops.get = wrapped_get;
+    wrapped->ops.get_at = wrapped_get_at;
     wrapped->ops.snapshot_new = wrapped_snapshot_new;
     wrapped->ops.snapshot_free = wrapped_snapshot_free;
     wrapped->ops.iterator_new = wrapped_iterator_new;

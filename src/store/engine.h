@@ -54,6 +54,11 @@ struct engine_ops {
     int (*flush)(struct engine *engine, bool wait);
     struct engine_snapshot *(*snapshot_new)(struct engine *engine);
     void (*snapshot_free)(struct engine *engine, struct engine_snapshot *snapshot);
+    /* As `get`, in a snapshot. The value may outlive the snapshot. */
+    int (*get_at)(struct engine *engine,
+                  struct engine_snapshot *snapshot,
+                  struct bytes key,
+                  struct engine_value *out_value);
     /* Iterates [from, to) in order; an empty `to` means no end; snapshot NULL = the newest state
      * when made. The bounds are copied. */
     struct engine_iterator *(*iterator_new)(struct engine *engine,
@@ -66,6 +71,8 @@ struct engine_ops {
     struct bytes (*iterator_key)(const struct engine_iterator *iterator);
     struct bytes (*iterator_value)(const struct engine_iterator *iterator);
     int (*iterator_error)(const struct engine_iterator *iterator); /* Q_OK or why it ended. */
+    /* The deleted rows that it has stepped over since the last call. May be NULL. */
+    uint64_t (*iterator_take_skipped)(struct engine_iterator *iterator);
     void (*iterator_free)(struct engine_iterator *iterator);
     /* What the last failure was, with the file it was in, as far as the engine knows; "" when there
      * was none. Borrowed until the next call. */
@@ -111,6 +118,16 @@ static inline int engine_get(struct engine *engine,
                              struct engine_value *out_value)
 {
     return engine->ops->get(engine, key, out_value);
+}
+
+/* Snapshot NULL = the newest state. */
+static inline int engine_get_at(struct engine *engine,
+                                struct engine_snapshot *snapshot,
+                                struct bytes key,
+                                struct engine_value *out_value)
+{
+    return snapshot != NULL ? engine->ops->get_at(engine, snapshot, key, out_value)
+                            : engine_get(engine, key, out_value);
 }
 
 #define ENGINE_PREFETCH_MAX 32

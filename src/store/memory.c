@@ -285,6 +285,15 @@ static int memory_get(struct engine *engine, struct bytes key, struct engine_val
     return get_from(memory_of(engine)->now, key, out_value);
 }
 
+static int memory_get_at(struct engine *engine,
+                         struct engine_snapshot *snapshot,
+                         struct bytes key,
+                         struct engine_value *out_value)
+{
+    (void)engine;
+    return get_from(snapshot->root, key, out_value);
+}
+
 static int memory_get_persisted(struct engine *engine,
                                 struct bytes key,
                                 struct engine_value *out_value)
@@ -473,6 +482,7 @@ struct engine *memory_engine_new(void)
         .flush = memory_flush,
         .snapshot_new = memory_snapshot_new,
         .snapshot_free = memory_snapshot_free,
+        .get_at = memory_get_at,
         .iterator_new = memory_iterator_new,
         .iterator_next = memory_iterator_next,
         .iterator_key = memory_iterator_key,

@@ -87,6 +87,15 @@ static void hide_range(struct memtable *memtable, struct bytes from, struct byte
     }
 }
 
+/* The version of a row that an epoch sees; NULL = none. */
+static const struct row *row_in_epoch(const struct row *row, uint64_t epoch)
+{
+    while (row != NULL && row_epoch(row) > epoch) {
+        row = row->older;
+    }
+    return row;
+}
+
 /* Moves on to the first key that had a row in the cursor's epoch. */
 static void settle(struct memtable_cursor *cursor)
 {
@@ -94,10 +103,7 @@ static void settle(struct memtable_cursor *cursor)
     cursor->key_count = order->count;
     for (;; cursor->position = row_order_next(order, cursor->position)) {
         const struct row *newest = row_order_at(order, cursor->position);
-        cursor->row = newest;
-        while (cursor->row != NULL && row_epoch(cursor->row) > cursor->epoch) {
-            cursor->row = cursor->row->older;
-        }
+        cursor->row = row_in_epoch(newest, cursor->epoch);
         if (newest == NULL || cursor->row != NULL) {
             return;
         }
@@ -220,6 +226,13 @@ struct bytes memtable_hides_until(const struct memtable *memtable, struct bytes 
     const bool hides =
         range != NULL && row_epoch(range) <= epoch && bytes_compare(row_value(range), key) <= 0;
     return hides ? row_key(range) : (struct bytes){0};
+}
+
+const struct row *memtable_find(const struct memtable *memtable, uint64_t epoch, struct bytes key)
+{
+    const struct row_order *order = &memtable->written;
+    const struct row *row = row_order_at(order, row_order_seek(order, key));
+    return row != NULL && bytes_equal(row_key(row), key) ? row_in_epoch(row, epoch) : NULL;
 }
 
 struct memtable_cursor memtable_seek(const struct memtable *memtable,

@@ -55,6 +55,9 @@ struct bytes memtable_hides_until(const struct memtable *memtable,
                                   struct bytes key,
                                   uint64_t epoch);
 
+/* The key's value or tombstone in an epoch that the caller holds; NULL = it has none. */
+const struct row *memtable_find(const struct memtable *memtable, uint64_t epoch, struct bytes key);
+
 /* Walks the values and tombstones of an epoch in order, whatever is written meanwhile. */
 struct memtable_cursor {
     const struct memtable *memtable; /* Borrowed: the caller holds it. */

@@ -24,15 +24,7 @@
 #include <stdatomic.h>
 #include <stdio.h>
 
-#define WRITE_BUFFER_SIZE  ((size_t)64 * 1024 * 1024)
-#define WRITE_BUFFER_COUNT 3
-#define OPEN_FILES_MAX     512
-#define BACKGROUND_JOBS    2 /* One flush and one compaction; rocks_load.c counts on that. */
-#define SYNC_EVERY_SIZE    ((uint64_t)256 * 1024)
-#define BLOOM_BITS         10
-#define INFO_LOG_SIZE      ((size_t)4 * 1024 * 1024)
-#define INFO_LOG_COUNT     2
-#define ERROR_TEXT_SIZE    256
+#define ERROR_TEXT_SIZE 256
 
 #define ADVICE                                                                                     \
     "if the disk is sound, files below are damaged or missing: leave this node stopped, keep its " \
@@ -42,8 +34,6 @@
 #define READ_TIER_CACHE     1 /* kBlockCacheTier: fails instead of reading a file. */
 #define READ_TIER_PERSISTED 2 /* kPersistedTier: skips memtables when the WAL is off. */
 
-/* Index entries between restart points are delta-encoded, so more of them fit into the cache. */
-#define INDEX_RESTART_INTERVAL 8
 /* A fetch reads ahead by at most this part of the cache. */
 #define AHEAD_PART 16
 /* Reading ahead through deleted rows ends after so many in a row, or this multiple of its size. */
@@ -86,6 +76,7 @@ struct rocks {
 
 struct engine_snapshot {
     const rocksdb_snapshot_t *snapshot;
+    rocksdb_readoptions_t *read; /* Owned; NULL until the first get. */
 };
 
 struct engine_iterator {
@@ -93,9 +84,11 @@ struct engine_iterator {
     /* Owned. */
     rocksdb_iterator_t *iterator;
     rocksdb_readoptions_t *read;
+    rocksdb_perfcontext_t *counters;
     char *to; /* RocksDB borrows the bound. */
     size_t to_size;
     struct buf passed; /* Owned: where it began or was last, if it may miss. */
+    uint64_t skipped;
     bool may_miss;
     bool is_started;
     bool is_done;
@@ -330,8 +323,35 @@ static void rocks_snapshot_free(struct engine *engine, struct engine_snapshot *s
 {
     if (snapshot != NULL) {
         rocksdb_release_snapshot(rocks_of(engine)->db, snapshot->snapshot);
+        if (snapshot->read != NULL) {
+            rocksdb_readoptions_destroy(snapshot->read);
+        }
         heap_free(snapshot);
     }
+}
+
+static int rocks_get_at(struct engine *engine,
+                        struct engine_snapshot *snapshot,
+                        struct bytes key,
+                        struct engine_value *out_value)
+{
+    if (snapshot->read == NULL) {
+        snapshot->read = new_read_options(READ_TIER_ALL);
+        rocksdb_readoptions_set_snapshot(snapshot->read, snapshot->snapshot);
+    }
+    return get_with(engine, snapshot->read, key, out_value);
+}
+
+/* The counters of the calling thread. The caller owns the handle. */
+static rocksdb_perfcontext_t *thread_counters(void)
+{
+    rocksdb_set_perf_level(rocksdb_enable_count);
+    return rocksdb_perfcontext_create();
+}
+
+static uint64_t skipped_by_thread(const struct engine_iterator *iterator)
+{
+    return rocksdb_perfcontext_metric(iterator->counters, rocksdb_internal_delete_skipped_count);
 }
 
 static struct engine_iterator *rocks_iterator_new(struct engine *engine,
@@ -361,10 +381,13 @@ static struct engine_iterator *rocks_iterator_new(struct engine *engine,
     /* RocksDB wants no bound below the start. */
     iterator->is_done = to.size > 0 && bytes_compare(from, to) >= 0;
     iterator->iterator = rocksdb_create_iterator(rocks_of(engine)->db, iterator->read);
+    iterator->counters = thread_counters();
     if (!iterator->is_done) {
+        const uint64_t skipped_before = skipped_by_thread(iterator);
         read_timer_begin(&iterator->rocks->timer);
         rocksdb_iter_seek(iterator->iterator, text_of(from), from.size);
         read_timer_end(&iterator->rocks->timer, &iterator->rocks->speed);
+        iterator->skipped = skipped_by_thread(iterator) - skipped_before;
     }
     return iterator;
 }
@@ -403,6 +426,7 @@ static bool rocks_iterator_next(struct engine_iterator *iterator)
         return false;
     }
     struct rocks *rocks = iterator->rocks;
+    const uint64_t skipped_before = skipped_by_thread(iterator);
     if (iterator->is_started && rocks->attempt.is_on && !iterator->may_miss) {
         read_timer_begin(&rocks->timer);
         rocksdb_iter_next(iterator->iterator);
@@ -410,6 +434,7 @@ static bool rocks_iterator_next(struct engine_iterator *iterator)
     } else if (iterator->is_started) {
         rocksdb_iter_next(iterator->iterator);
     }
+    iterator->skipped += skipped_by_thread(iterator) - skipped_before;
     iterator->is_started = true;
     iterator->is_done = !rocksdb_iter_valid(iterator->iterator);
     if (iterator->may_miss) {
@@ -425,11 +450,19 @@ static struct bytes rocks_iterator_value(const struct engine_iterator *iterator)
     return bytes_of(data, size);
 }
 
+static uint64_t rocks_iterator_take_skipped(struct engine_iterator *iterator)
+{
+    const uint64_t skipped = iterator->skipped;
+    iterator->skipped = 0;
+    return skipped;
+}
+
 static void rocks_iterator_free(struct engine_iterator *iterator)
 {
     if (iterator != NULL) {
         rocksdb_iter_destroy(iterator->iterator);
         rocksdb_readoptions_destroy(iterator->read);
+        rocksdb_perfcontext_destroy(iterator->counters);
         heap_free(iterator->to);
         buf_deinit(&iterator->passed);
         heap_free(iterator);
@@ -468,60 +501,6 @@ static void rocks_close(struct engine *engine)
     heap_free(rocks);
 }
 
-/* Hot rows are in the table, so data blocks that were read once must not evict indexes and filters:
- * those may have seven eighths of the cache. The C API sets that only from text. */
-static void set_block_cache(rocksdb_options_t *options, size_t size)
-{
-    char text[128];
-    (void)snprintf(
-        text, sizeof text,
-        "block_based_table_factory={block_cache={capacity=%zu;high_pri_pool_ratio=0.875}}", size);
-    char *error = NULL;
-    rocksdb_get_options_from_string(options, text, options, &error);
-    Q_CHECK(error == NULL);
-}
-
-static rocksdb_options_t *make_options(size_t cache_size)
-{
-    rocksdb_options_t *options = rocksdb_options_create();
-    rocksdb_options_set_create_if_missing(options, 1);
-    /* The default; said here because everything rests on it: damage is an error, never a guess. */
-    rocksdb_options_set_paranoid_checks(options, 1);
-    rocksdb_options_set_max_open_files(options, OPEN_FILES_MAX);
-    rocksdb_options_set_max_background_jobs(options, BACKGROUND_JOBS);
-    /* Otherwise the last reader of a compacted file deletes it, and that is often the event loop.
-     */
-    rocksdb_options_set_avoid_unnecessary_blocking_io(options, 1);
-    /* Files reach the disk in small steps: a sync of the log must not queue behind a whole one. */
-    rocksdb_options_set_bytes_per_sync(options, SYNC_EVERY_SIZE);
-    rocksdb_options_set_write_buffer_size(options, WRITE_BUFFER_SIZE);
-    rocksdb_options_set_max_write_buffer_number(options, WRITE_BUFFER_COUNT);
-    rocksdb_options_set_compression(options, rocksdb_lz4_compression);
-    rocksdb_options_set_level_compaction_dynamic_level_bytes(options, 1);
-    rocksdb_options_set_max_compaction_bytes(options, ROCKS_COMPACTION_SIZE_MAX);
-    rocksdb_options_set_max_log_file_size(options, INFO_LOG_SIZE);
-    rocksdb_options_set_keep_log_file_num(options, INFO_LOG_COUNT);
-    rocksdb_options_set_info_log_level(options, 2); /* Warnings. */
-    rocksdb_options_set_stats_dump_period_sec(options, 0);
-
-    rocksdb_block_based_table_options_t *table = rocksdb_block_based_options_create();
-    rocksdb_block_based_options_set_filter_policy(
-        table, rocksdb_filterpolicy_create_bloom_full(BLOOM_BITS));
-    /* Index and filter blocks count against the cache: memory stays bounded. They are in parts,
-     * because the filter of a large file is larger than a shard of the cache: it would never be
-     * kept, and read as a whole for each key. */
-    rocksdb_block_based_options_set_cache_index_and_filter_blocks(table, 1);
-    rocksdb_block_based_options_set_index_type(
-        table, rocksdb_block_based_table_index_type_two_level_index_search);
-    rocksdb_block_based_options_set_index_block_restart_interval(table, INDEX_RESTART_INTERVAL);
-    rocksdb_block_based_options_set_partition_filters(table, 1);
-    rocksdb_block_based_options_set_pin_l0_filter_and_index_blocks_in_cache(table, 1);
-    rocksdb_options_set_block_based_table_factory(options, table);
-    rocksdb_block_based_options_destroy(table);
-    set_block_cache(options, cache_size);
-    return options;
-}
-
 struct open_mode {
     size_t cache_size;
     size_t filter_size;
@@ -543,11 +522,13 @@ static int open_in(const char *directory,
         .flush = rocks_flush,
         .snapshot_new = rocks_snapshot_new,
         .snapshot_free = rocks_snapshot_free,
+        .get_at = rocks_get_at,
         .iterator_new = rocks_iterator_new,
         .iterator_next = rocks_iterator_next,
         .iterator_key = rocks_iterator_key,
         .iterator_value = rocks_iterator_value,
         .iterator_error = rocks_iterator_error,
+        .iterator_take_skipped = rocks_iterator_take_skipped,
         .iterator_free = rocks_iterator_free,
         .error_text = rocks_error_text,
         .close = rocks_close,
@@ -556,7 +537,7 @@ static int open_in(const char *directory,
     };
     struct rocks *rocks = heap_alloc(sizeof *rocks);
     rocks->engine.ops = &ops;
-    rocks->options = make_options(mode.cache_size);
+    rocks->options = rocks_options_new(mode.cache_size);
     if (mode.settings != NULL) {
         rocks->loader = rocks_loader_new(directory, rocks->options, mode.settings);
     }
@@ -703,8 +684,7 @@ void rocks_read_ahead(struct engine *engine, struct bytes from, struct bytes to,
     rocksdb_readoptions_set_max_skippable_internal_keys(read, AHEAD_DELETED_MAX);
     rocksdb_iterator_t *iterator = rocksdb_create_iterator(rocks_of(engine)->db, read);
     rocksdb_iter_seek(iterator, text_of(from), from.size);
-    rocksdb_set_perf_level(rocksdb_enable_count);
-    rocksdb_perfcontext_t *counters = rocksdb_perfcontext_create(); /* Of this thread. */
+    rocksdb_perfcontext_t *counters = thread_counters();
     rocksdb_perfcontext_reset(counters);
     size_t passed = 0;
     while (passed < size && rocksdb_iter_valid(iterator) &&
@@ -716,6 +696,16 @@ void rocks_read_ahead(struct engine *engine, struct bytes from, struct bytes to,
     rocksdb_perfcontext_destroy(counters);
     rocksdb_iter_destroy(iterator);
     rocksdb_readoptions_destroy(read);
+}
+
+struct rocks_reads rocks_reads_of_thread(void)
+{
+    rocksdb_perfcontext_t *counters = thread_counters();
+    const struct rocks_reads reads = {
+        .blocks = rocksdb_perfcontext_metric(counters, rocksdb_block_read_count),
+        .bytes = rocksdb_perfcontext_metric(counters, rocksdb_block_read_byte)};
+    rocksdb_perfcontext_destroy(counters);
+    return reads;
 }
 
 struct rocks_handles rocks_handles_of(struct engine *engine)

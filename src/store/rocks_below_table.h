@@ -36,6 +36,14 @@ int rocks_open_below_table(const char *directory,
                            char *error,
                            size_t error_size);
 
+/* What the calling thread has read from RocksDB's files, whether the kernel had cached it or not.
+ */
+struct rocks_reads {
+    uint64_t blocks;
+    uint64_t bytes;
+};
+struct rocks_reads rocks_reads_of_thread(void);
+
 /* Close and open the gate of store/compaction_gate.h. Closing may wait for a compaction. */
 void rocks_pause_compactions(struct engine *engine);
 void rocks_resume_compactions(struct engine *engine);

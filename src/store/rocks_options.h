@@ -1,4 +1,4 @@
-/* The options and properties of an open database. Internal to store/rocks*. */
+/* The options and properties of a database. Internal to store/rocks*. */
 #ifndef Q_STORE_ROCKS_OPTIONS_H
 #define Q_STORE_ROCKS_OPTIONS_H
 
@@ -6,6 +6,9 @@
 #include <rocksdb/c.h>
 #include <stdbool.h>
 #include <stdio.h>
+
+/* The options with which a database is opened. The caller owns them. */
+rocksdb_options_t *rocks_options_new(size_t cache_size);
 
 /* A boolean option takes 0 or 1. RocksDB writes and syncs a file before this returns. */
 static inline void rocks_set_option(rocksdb_t *db, const char *name, uint64_t number)

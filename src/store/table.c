@@ -55,6 +55,7 @@ struct table {
     int failure;
     uint64_t grace_until; /* Writes do not wait while stats.written is below this. */
     struct table_stats stats;
+    struct table_scans scans;
 };
 
 static struct table *table_of(struct engine *engine)
@@ -173,6 +174,7 @@ static void note_flushed(struct table *table)
         table->sweeping = layer;
         table->cache.sweep_at = 0;
     }
+    table_scans_note_flush(&table->scans, layer);
     table->sealed_count--;
     drop_layer(table, layer);
 }
@@ -366,10 +368,35 @@ static size_t freed_by(const struct table *table,
                : 0;
 }
 
+Q_NOINLINE static void update_gaps(struct table_scans *scans,
+                                   const struct engine_operation *operations,
+                                   size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (operations[i].kind == ENGINE_PUT) {
+            gaps_note_put(&scans->gaps, operations[i].key);
+        }
+    }
+    gaps_age(&scans->gaps, count);
+    gaps_age(&scans->gaps_below, count);
+}
+
+/* Rows that are given to the engine below directly may fall into any gap. */
+static void reset_gaps(struct table_scans *scans, bool ignores_gaps)
+{
+    gaps_clear(&scans->gaps);
+    gaps_clear(&scans->gaps_below);
+    scans->ignores_gaps = ignores_gaps;
+}
+
 Q_FLATTEN static void write_few(struct table *table,
                                 const struct engine_operation *operations,
                                 size_t count)
 {
+    table->scans.gaps.version++;
+    if (table->scans.gaps.count + table->scans.gaps_below.count > 0) {
+        update_gaps(&table->scans, operations, count);
+    }
     evict(table, count);
     row_cache_reserve(&table->cache, count);
     uint64_t hashes[PREFETCH_COUNT];
@@ -536,14 +563,32 @@ static void table_value_release(struct engine_value *value)
 
 static struct engine_snapshot *new_snapshot(struct engine *engine)
 {
-    const struct table *table = table_of(engine);
-    return table_snapshot_new(table->below, table->layers, 1 + table->sealed_count);
+    struct table *table = table_of(engine);
+    return table_snapshot_new(table->below, &table->scans, table->layers, 1 + table->sealed_count);
 }
 
 static void free_snapshot(struct engine *engine, struct engine_snapshot *snapshot)
 {
     (void)engine;
     table_snapshot_free(snapshot);
+}
+
+static int table_get_at(struct engine *engine,
+                        struct engine_snapshot *snapshot,
+                        struct bytes key,
+                        struct engine_value *out_value)
+{
+    struct table *table = table_of(engine);
+    struct engine_value found;
+    const int err = table_snapshot_get(snapshot, key, &found);
+    if (err != Q_OK) {
+        return err;
+    }
+    *out_value = copy_of(table, found.bytes);
+    if (found.pin != NULL) {
+        engine_value_release(table->below, &found);
+    }
+    return Q_OK;
 }
 
 static struct engine_iterator *new_iterator(struct engine *engine,
@@ -597,6 +642,7 @@ struct engine *table_new(struct engine *below, const struct table_options *optio
         .flush = table_flush,
         .snapshot_new = new_snapshot,
         .snapshot_free = free_snapshot,
+        .get_at = table_get_at,
         .iterator_new = new_iterator,
         .iterator_next = table_iterator_next,
         .iterator_key = table_iterator_key,
@@ -611,6 +657,8 @@ struct engine *table_new(struct engine *below, const struct table_options *optio
     table->engine.ops = &ops;
     table->below = below;
     table->options = *options;
+    table->scans.gaps.rows_min = options->gap_rows_min;
+    table->scans.gaps_below.rows_min = options->gap_rows_min;
     row_cache_init(&table->cache, options->hash_seed);
     table->layers[0] = memtable_new(&table->cache, NULL);
     return &table->engine;
@@ -620,6 +668,8 @@ struct table_stats table_stats(const struct engine *engine)
 {
     const struct table *table = (const void *)engine;
     struct table_stats stats = table->stats;
+    stats.seeks = table->scans.seeks;
+    stats.skipped = table->scans.skipped;
     stats.memory =
         table->cache.rows_size + row_cache_hash_size(&table->cache) + layer_sizes_of(table).rest;
     for (size_t i = 0; i <= table->sealed_count; i++) {
@@ -664,6 +714,7 @@ int table_vacate(struct engine *engine, struct bytes from, struct bytes to, bool
         const struct engine_operation deletion = {ENGINE_DELETE_RANGE, from, to};
         buf_append(&table->vacant_from, from);
         buf_append(&table->vacant_to, to);
+        reset_gaps(&table->scans, true);
         write_few(table, &deletion, 1);
         table->vacating = table->layers[0];
         table->wants_flush = true;
@@ -680,6 +731,7 @@ void table_end_vacancy(struct engine *engine)
     struct table *table = table_of(engine);
     buf_deinit(&table->vacant_from);
     buf_deinit(&table->vacant_to);
+    reset_gaps(&table->scans, false);
     table->vacating = NULL;
 }
 

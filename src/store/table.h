@@ -42,6 +42,7 @@ struct table_options {
     size_t memory_max;
     uint64_t hash_seed; /* Secret, so that no client can choose keys that collide. */
     struct flusher flusher;
+    uint64_t gap_rows_min; /* For tests: replaces GAP_ROWS_MIN (store/gaps.h) unless 0. */
 };
 
 struct table_stats {
@@ -51,6 +52,8 @@ struct table_stats {
     uint64_t written; /* Bytes of the keys and values of all writes. */
     uint64_t flushes; /* Of layers. */
     uint64_t stalls;  /* Times that writes had to wait for the flusher. */
+    uint64_t seeks;   /* By scans. */
+    uint64_t skipped; /* Deleted rows that scans have stepped over. */
     size_t unflushed; /* Bytes of keys and values. */
     size_t freed;     /* A guess of the bytes that the writes to the active layer make obsolete. */
 };

@@ -10,7 +10,10 @@ struct engine_snapshot {
     size_t layer_count;
     struct engine *below;
     struct engine_snapshot *of_below; /* Owned. */
-    size_t user_count;                /* Its maker, and iterators. */
+    struct table_scans *scans;        /* Borrowed. */
+    uint64_t gaps_version;
+    uint64_t gaps_below_version;
+    size_t user_count; /* Its maker, and iterators. */
 };
 
 struct engine_iterator {
@@ -18,6 +21,9 @@ struct engine_iterator {
     struct memtable_cursor cursors[TABLE_LAYERS_MAX];
     const struct engine_ops *below;
     struct engine_iterator *of_below; /* Owned. */
+    struct gap_scan scan;
+    struct gap_scan scan_below;
+    struct buf below_until; /* Owned: the gap at which `of_below` ends; empty = it ends at `to`. */
     bool below_has_key;
     bool below_is_used; /* Its key has had its turn. It moves on late: `key` may borrow from it. */
     struct bytes key;
@@ -38,27 +44,81 @@ static struct bytes hidden_until(const struct engine_snapshot *snapshot,
     return end;
 }
 
+static struct bytes bound_of(const struct engine_iterator *iterator)
+{
+    return bytes_of(iterator->to, iterator->to_size);
+}
+
+static void count_skipped_below(struct engine_iterator *iterator)
+{
+    if (iterator->below->iterator_take_skipped != NULL) {
+        const uint64_t skipped = iterator->below->iterator_take_skipped(iterator->of_below);
+        iterator->scan_below.skipped += skipped;
+        iterator->snapshot->scans->skipped += skipped;
+    }
+}
+
+/* Replaces `of_below` with an iterator up to the next gap. `from` may borrow from `below_until`. */
 static void open_below(struct engine_iterator *iterator, struct bytes from)
 {
     const struct engine_snapshot *snapshot = iterator->snapshot;
-    iterator->of_below = iterator->below->iterator_new(snapshot->below, snapshot->of_below, from,
-                                                       bytes_of(iterator->to, iterator->to_size));
+    const struct bytes gap_end = gap_scan_jump(&iterator->scan_below, from);
+    const struct bytes start = gap_end.size > 0 ? gap_end : from;
+    const struct bytes next_gap = gap_scan_next_gap(&iterator->scan_below, start);
+    const struct bytes to = bound_of(iterator);
+    const bool ends_early = next_gap.size > 0 && (to.size == 0 || bytes_compare(next_gap, to) < 0);
+    if (iterator->of_below != NULL) {
+        iterator->below->iterator_free(iterator->of_below);
+    }
+    iterator->of_below = iterator->below->iterator_new(snapshot->below, snapshot->of_below, start,
+                                                       ends_early ? next_gap : to);
+    snapshot->scans->seeks++;
+    buf_clear(&iterator->below_until);
+    if (ends_early) {
+        buf_append(&iterator->below_until, next_gap);
+    }
 }
 
-/* Jumps over deleted ranges: one may be a whole shard. */
+static void seek_below(struct engine_iterator *iterator, struct bytes from)
+{
+    gap_scan_restart(&iterator->scan_below, from);
+    open_below(iterator, from);
+}
+
+/* Jumps over gaps, and over deleted ranges: one may be a whole shard. */
 static bool next_below(struct engine_iterator *iterator)
 {
     const struct engine_snapshot *snapshot = iterator->snapshot;
-    while (iterator->below->iterator_next(iterator->of_below)) {
-        const struct bytes key = iterator->below->iterator_key(iterator->of_below);
-        const struct bytes end = hidden_until(snapshot, snapshot->layer_count, key);
-        if (end.size == 0) {
-            return true;
+    for (;;) {
+        const bool has_row = iterator->below->iterator_next(iterator->of_below);
+        count_skipped_below(iterator);
+        if (has_row) {
+            const struct bytes key = iterator->below->iterator_key(iterator->of_below);
+            gap_scan_reach(&iterator->scan_below, key);
+            const struct bytes end = hidden_until(snapshot, snapshot->layer_count, key);
+            if (end.size == 0) {
+                return true;
+            }
+            seek_below(iterator, end);
+        } else if (table_iterator_error(iterator) != Q_OK) {
+            return false;
+        } else if (buf_size(&iterator->below_until) > 0) {
+            open_below(iterator, buf_bytes(&iterator->below_until));
+        } else {
+            gap_scan_reach(&iterator->scan_below, bound_of(iterator));
+            return false;
         }
-        iterator->below->iterator_free(iterator->of_below);
-        open_below(iterator, end);
     }
-    return false;
+}
+
+static void seek(struct engine_iterator *iterator, struct bytes from)
+{
+    const struct engine_snapshot *snapshot = iterator->snapshot;
+    for (size_t i = 0; i < snapshot->layer_count; i++) {
+        iterator->cursors[i] = memtable_seek(snapshot->layers[i], snapshot->epochs[i], from);
+    }
+    iterator->below_is_used = true;
+    seek_below(iterator, from);
 }
 
 /* The row with the smallest key before the end, of the newest layer that has it; NULL = none. */
@@ -72,7 +132,7 @@ static const struct row *first_row(const struct engine_iterator *iterator, size_
             *out_depth = i;
         }
     }
-    const struct bytes to = bytes_of(iterator->to, iterator->to_size);
+    const struct bytes to = bound_of(iterator);
     return first != NULL && to.size > 0 && bytes_compare(row_key(first), to) >= 0 ? NULL : first;
 }
 
@@ -120,7 +180,30 @@ static bool step(struct engine_iterator *iterator, bool *out_is_live)
     return true;
 }
 
+void table_scans_note_flush(struct table_scans *scans, const struct memtable *layer)
+{
+    struct gaps *gaps = &scans->gaps_below;
+    gaps->version++;
+    for (size_t i = gaps->count; i > 0; i--) {
+        const struct gap *gap = gaps->sorted[i - 1];
+        const struct row *first = NULL;
+        const struct row *last = NULL;
+        for (struct memtable_cursor cursor = memtable_seek(layer, MEMTABLE_NOW, gap->from);
+             cursor.row != NULL && bytes_compare(row_key(cursor.row), gap->to) < 0;
+             memtable_next(&cursor)) {
+            last = cursor.row->kind == ROW_VALUE ? cursor.row : last;
+            first = first != NULL ? first : last;
+        }
+        /* No part of a gap remains between two puts. */
+        if (first != NULL) {
+            gaps_note_put(gaps, row_key(first));
+            gaps_note_put(gaps, row_key(last));
+        }
+    }
+}
+
 struct engine_snapshot *table_snapshot_new(struct engine *below,
+                                           struct table_scans *scans,
                                            struct memtable *const *layers,
                                            size_t layer_count)
 {
@@ -133,6 +216,9 @@ struct engine_snapshot *table_snapshot_new(struct engine *below,
     snapshot->layer_count = layer_count;
     snapshot->below = below;
     snapshot->of_below = below->ops->snapshot_new(below);
+    snapshot->scans = scans;
+    snapshot->gaps_version = scans->ignores_gaps ? UINT64_MAX : scans->gaps.version;
+    snapshot->gaps_below_version = scans->ignores_gaps ? UINT64_MAX : scans->gaps_below.version;
     snapshot->user_count = 1;
     return snapshot;
 }
@@ -149,6 +235,24 @@ void table_snapshot_free(struct engine_snapshot *snapshot)
     heap_free(snapshot);
 }
 
+int table_snapshot_get(const struct engine_snapshot *snapshot,
+                       struct bytes key,
+                       struct engine_value *out_value)
+{
+    for (size_t i = 0; i < snapshot->layer_count; i++) {
+        const struct row *row = memtable_find(snapshot->layers[i], snapshot->epochs[i], key);
+        if (row != NULL && row->kind == ROW_VALUE) {
+            *out_value = (struct engine_value){.bytes = row_value(row)};
+            return Q_OK;
+        }
+        if (row != NULL ||
+            memtable_hides_until(snapshot->layers[i], key, snapshot->epochs[i]).size > 0) {
+            return Q_ENOTFOUND;
+        }
+    }
+    return engine_get_at(snapshot->below, snapshot->of_below, key, out_value);
+}
+
 struct engine_iterator *table_iterator_new(struct engine_snapshot *snapshot,
                                            struct bytes from,
                                            struct bytes to)
@@ -156,28 +260,41 @@ struct engine_iterator *table_iterator_new(struct engine_snapshot *snapshot,
     struct engine_iterator *iterator = heap_alloc(sizeof *iterator + to.size);
     iterator->snapshot = snapshot;
     snapshot->user_count++;
-    for (size_t i = 0; i < snapshot->layer_count; i++) {
-        iterator->cursors[i] = memtable_seek(snapshot->layers[i], snapshot->epochs[i], from);
-    }
     iterator->to_size = to.size;
     if (to.size > 0) {
         memcpy(iterator->to, to.data, to.size);
     }
     iterator->below = snapshot->below->ops;
-    iterator->below_is_used = true;
-    open_below(iterator, from);
+    iterator->scan =
+        (struct gap_scan){.gaps = &snapshot->scans->gaps, .version = snapshot->gaps_version};
+    iterator->scan_below = (struct gap_scan){.gaps = &snapshot->scans->gaps_below,
+                                             .version = snapshot->gaps_below_version};
+    gap_scan_restart(&iterator->scan, from);
+    const struct bytes gap_end = gap_scan_jump(&iterator->scan, from);
+    seek(iterator, gap_end.size > 0 ? gap_end : from);
     return iterator;
 }
 
 bool table_iterator_next(struct engine_iterator *iterator)
 {
     bool is_live = false;
-    while (!is_live) {
-        if (!step(iterator, &is_live)) {
-            return false;
+    while (step(iterator, &is_live)) {
+        if (is_live) {
+            gap_scan_reach(&iterator->scan, iterator->key);
+            return true;
+        }
+        iterator->snapshot->scans->skipped++;
+        const struct bytes gap_end = gap_scan_jump(&iterator->scan, iterator->key);
+        if (gap_end.size > 0) {
+            seek(iterator, gap_end);
+        } else {
+            iterator->scan.skipped++;
         }
     }
-    return true;
+    if (table_iterator_error(iterator) == Q_OK) {
+        gap_scan_reach(&iterator->scan, bound_of(iterator));
+    }
+    return false;
 }
 
 struct bytes table_iterator_key(const struct engine_iterator *iterator)
@@ -200,6 +317,9 @@ void table_iterator_free(struct engine_iterator *iterator)
     if (iterator != NULL) {
         iterator->below->iterator_free(iterator->of_below);
         table_snapshot_free(iterator->snapshot);
+        buf_deinit(&iterator->scan.since);
+        buf_deinit(&iterator->scan_below.since);
+        buf_deinit(&iterator->below_until);
         heap_free(iterator);
     }
 }

@@ -5,15 +5,36 @@
 #ifndef Q_STORE_TABLE_VIEW_H
 #define Q_STORE_TABLE_VIEW_H
 
+#include "store/gaps.h"
 #include "store/memtable.h"
 
 #define TABLE_LAYERS_MAX 4
 
+/* What the scans of one table share. */
+struct table_scans {
+    struct gaps gaps; /* Of the table's newest state. */
+    /* Of the engine below, apart from rows that a layer still has. Its iterator looks for its own
+     * next row, even if a layer has an earlier one. */
+    struct gaps gaps_below;
+    bool ignores_gaps; /* The engine below is being written directly. */
+    uint64_t seeks;
+    uint64_t skipped; /* Deleted rows, in the layers and below. */
+};
+
+/* The layer has been written below, and leaves the table. */
+void table_scans_note_flush(struct table_scans *scans, const struct memtable *layer);
+
 /* Holds the layers, newest first. The caller owns it: table_snapshot_free. */
 struct engine_snapshot *table_snapshot_new(struct engine *below,
+                                           struct table_scans *scans,
                                            struct memtable *const *layers,
                                            size_t layer_count);
 void table_snapshot_free(struct engine_snapshot *snapshot);
+/* As `get`. The value is pinned in the engine below, or else has no pin and is borrowed from the
+ * snapshot. */
+int table_snapshot_get(const struct engine_snapshot *snapshot,
+                       struct bytes key,
+                       struct engine_value *out_value);
 
 /* Keeps the snapshot alive. This and the following are the operations of store/engine.h. */
 struct engine_iterator *table_iterator_new(struct engine_snapshot *snapshot,

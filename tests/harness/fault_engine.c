@@ -38,6 +38,18 @@ static int fault_get(struct engine *engine, struct bytes key, struct engine_valu
     return engine_get(fault->real, key, out_value);
 }
 
+static int fault_get_at(struct engine *engine,
+                        struct engine_snapshot *snapshot,
+                        struct bytes key,
+                        struct engine_value *out_value)
+{
+    struct fault_engine *fault = fault_of(engine);
+    if (enter(fault, FAULT_GET, __builtin_return_address(0))) {
+        return fault->fail_err;
+    }
+    return engine_get_at(fault->real, snapshot, key, out_value);
+}
+
 static int fault_get_persisted(struct engine *engine,
                                struct bytes key,
                                struct engine_value *out_value)
@@ -150,6 +162,7 @@ void fault_engine_init(struct fault_engine *fault, struct engine *real)
     *fault = (struct fault_engine){.real = real, .fail_err = Q_EIO, .ops = *real->ops};
     /* A value is given back to the engine that pinned it: value_release stays. */
     fault->ops.get = fault_get;
+    fault->ops.get_at = fault_get_at;
     fault->ops.write = fault_batch;
     fault->ops.get_persisted = fault_get_persisted;
     fault->ops.flush = fault_flush;
@@ -160,6 +173,7 @@ void fault_engine_init(struct fault_engine *fault, struct engine *real)
     fault->ops.iterator_key = fault_iterator_key;
     fault->ops.iterator_value = fault_iterator_value;
     fault->ops.iterator_error = fault_iterator_error;
+    fault->ops.iterator_take_skipped = NULL;
     fault->ops.iterator_free = fault_iterator_free;
     fault->ops.error_text = fault_error_text;
     fault->ops.close = fault_close;

@@ -42,8 +42,6 @@ static void release_row(struct collection *collection, struct engine_value *row,
 {
     if (is_pinned) {
         engine_value_release(collection->engine, row);
-    } else if (collection->snapshot != NULL) {
-        heap_free(row->pin);
     }
 }
 
@@ -63,41 +61,16 @@ void collection_drop_page(struct collection *collection, struct page *page)
 
 /* ---- loading ---- */
 
-/* A snapshot is only read through iterators. The row is a copy, which is also its pin. */
-Q_NOINLINE static int read_from_snapshot(struct collection *collection,
-                                         uint64_t number,
-                                         struct value *out_row)
-{
-    uint8_t rooms[2][STORAGE_KEY_PAGE_SIZE];
-    const struct bytes from = storage_key_page(rooms[0], collection->group, collection->id, number);
-    const struct bytes to =
-        storage_key_page(rooms[1], collection->group, collection->id, number + 1);
-    const struct engine_ops *ops = collection->engine->ops;
-    struct engine_iterator *iterator =
-        ops->iterator_new(collection->engine, collection->snapshot, from, to);
-    if (ops->iterator_next(iterator) && ops->iterator_value(iterator).size > 0) {
-        const struct bytes row = ops->iterator_value(iterator);
-        out_row->pinned.pin = memcpy(heap_alloc_raw(row.size), row.data, row.size);
-        out_row->contents = bytes_of(out_row->pinned.pin, row.size);
-    }
-    const int err = ops->iterator_error(iterator);
-    ops->iterator_free(iterator);
-    return err;
-}
-
 /* A missing row leaves the contents empty. */
 static int read_row(struct collection *collection, uint64_t number, struct value *out_row)
 {
     *out_row = (struct value){0};
-    if (collection->snapshot != NULL) {
-        return read_from_snapshot(collection, number, out_row);
-    }
     uint8_t room[STORAGE_KEY_PAGE_SIZE];
     const struct bytes key = storage_key_page(room, collection->group, collection->id, number);
     if (collection->machine != NULL) {
         return row_read(collection->machine, key, out_row);
     }
-    const int err = engine_get(collection->engine, key, &out_row->pinned);
+    const int err = engine_get_at(collection->engine, collection->snapshot, key, &out_row->pinned);
     out_row->is_pinned = err == Q_OK;
     out_row->contents = out_row->pinned.bytes;
     return err == Q_ENOTFOUND ? Q_ECORRUPT : err;

@@ -346,10 +346,15 @@ static void model_compare(const struct model *model,
     struct engine_iterator *i =
         engine->ops->iterator_new(engine, snapshot, bytes_of_text(""), bytes_of_text(""));
     for (size_t key = 0; key < KEYS; key++) {
-        if (model->values[key] == 0) {
+        uint8_t memory[4];
+        struct engine_value value;
+        const int err = engine_get_at(engine, snapshot, model_key(key, memory), &value);
+        REQUIRE(err == (model->values[key] != 0 ? Q_OK : Q_ENOTFOUND));
+        if (err != Q_OK) {
             continue;
         }
-        uint8_t memory[4];
+        REQUIRE(bytes_equal(value.bytes, bytes_of(&model->values[key], sizeof model->values[key])));
+        engine_value_release(engine, &value);
         REQUIRE(engine->ops->iterator_next(i));
         REQUIRE(bytes_equal(engine->ops->iterator_key(i), model_key(key, memory)));
         REQUIRE(bytes_equal(engine->ops->iterator_value(i),

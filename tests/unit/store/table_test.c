@@ -48,7 +48,8 @@ static bool finish(void *context, enum flusher_need need, int *out_result)
 static void bench_open(struct bench *bench)
 {
     *bench = (struct bench){.below = memory_engine_new()};
-    const struct table_options options = {.memory_max = MEMORY, .flusher = {bench, start, finish}};
+    const struct table_options options = {
+        .memory_max = MEMORY, .gap_rows_min = 1, .flusher = {bench, start, finish}};
     bench->table = table_new(bench->below, &options);
 }
 
@@ -75,16 +76,21 @@ static int put(struct engine *engine, uint64_t number, uint64_t value)
 }
 
 /* 0 = there is none. */
-static uint64_t get(struct engine *engine, uint64_t number)
+static uint64_t get_at(struct engine *engine, struct engine_snapshot *snapshot, uint64_t number)
 {
     char key[KEY_SIZE];
     struct engine_value value;
     uint64_t found = 0;
-    if (engine_get(engine, key_of(number, key), &value) == Q_OK) {
+    if (engine_get_at(engine, snapshot, key_of(number, key), &value) == Q_OK) {
         memcpy(&found, value.bytes.data, sizeof found);
         engine_value_release(engine, &value);
     }
     return found;
+}
+
+static uint64_t get(struct engine *engine, uint64_t number)
+{
+    return get_at(engine, NULL, number);
 }
 
 static void write_random(struct prng *prng, struct engine *const pair[2])
@@ -123,6 +129,22 @@ static bool step_alike(struct engine *const pair[2], struct engine_iterator *con
     return has_more;
 }
 
+/* A scan without writes between its steps, which records gaps and uses them. */
+static void scan_at_rest(struct engine *const pair[2], uint64_t first, uint64_t end)
+{
+    char from[KEY_SIZE];
+    char to[KEY_SIZE];
+    struct engine_iterator *at[2];
+    for (size_t i = 0; i < 2; i++) {
+        at[i] = pair[i]->ops->iterator_new(pair[i], NULL, key_of(first, from), key_of(end, to));
+    }
+    while (step_alike(pair, at)) {
+    }
+    for (size_t i = 0; i < 2; i++) {
+        pair[i]->ops->iterator_free(at[i]);
+    }
+}
+
 /* One scan, of a snapshot or not, with writes and reads between its steps. */
 static void scan_while_writing(struct prng *prng, struct engine *const pair[2])
 {
@@ -146,8 +168,10 @@ static void scan_while_writing(struct prng *prng, struct engine *const pair[2])
         const struct bytes soon[] = {key_of(number, from), key_of(first, to)};
         engine_prefetch(pair[0], soon, 2);
         REQUIRE(get(pair[0], number) == get(pair[1], number));
+        REQUIRE(get_at(pair[0], snapshots[0], number) == get_at(pair[1], snapshots[1], number));
         if (prng_chance(prng, 1, 5)) {
             write_random(prng, pair);
+            scan_at_rest(pair, number, number + 60);
         }
     }
     for (size_t i = 0; i < 2; i++) {
@@ -185,8 +209,8 @@ struct real {
 static void real_open(struct real *real)
 {
     char error[256];
-    const struct table_options options = {.memory_max = MEMORY,
-                                          .flusher = flush_thread_init(&real->thread)};
+    const struct table_options options = {
+        .memory_max = MEMORY, .gap_rows_min = 1, .flusher = flush_thread_init(&real->thread)};
     const struct rocks_settings settings = {.urgency = &real->thread.urgency,
                                             .cache_size = ROCKS_CACHE_SIZE_DEFAULT};
     REQUIRE(rocks_open_below_table(real->directory.path, &settings, &real->rocks, error,
@@ -218,6 +242,79 @@ TEST(they_are_so_over_rocksdb_with_a_thread_that_flushes_and_over_restarts)
     }
     plain->ops->close(plain);
     temporary_directory_remove(&real.directory);
+}
+
+static void delete_key(struct engine *engine, uint64_t number)
+{
+    char key[KEY_SIZE];
+    const struct engine_operation operation = {.kind = ENGINE_DELETE, .key = key_of(number, key)};
+    REQUIRE(engine->ops->write(engine, &operation, 1) == Q_OK);
+}
+
+/* The value of the first key from `number` on; 0 = there is none. */
+static uint64_t first_value(struct engine *engine, uint64_t number)
+{
+    char key[KEY_SIZE];
+    uint64_t found = 0;
+    struct engine_iterator *iterator =
+        engine->ops->iterator_new(engine, NULL, key_of(number, key), bytes_of_text("z"));
+    if (engine->ops->iterator_next(iterator)) {
+        memcpy(&found, engine->ops->iterator_value(iterator).data, sizeof found);
+    }
+    engine->ops->iterator_free(iterator);
+    return found;
+}
+
+TEST(draining_a_queue_steps_over_each_deleted_row_once)
+{
+    struct bench bench;
+    bench_open(&bench);
+    for (uint64_t i = 1; i <= KEYS; i++) {
+        REQUIRE(put(bench.table, i, i) == Q_OK);
+    }
+    for (uint64_t i = 1; i <= KEYS; i++) {
+        REQUIRE(first_value(bench.table, 0) == i);
+        delete_key(bench.table, i);
+    }
+    EXPECT(first_value(bench.table, 0) == 0 && table_stats(bench.table).skipped == KEYS);
+    bench_close(&bench);
+}
+
+TEST(deleted_rows_in_rocksdb_are_crossed_once_although_new_keys_come_before_them)
+{
+    struct real real;
+    temporary_directory_make(&real.directory);
+    real_open(&real);
+    /* The snapshot keeps compactions from dropping the tombstones. */
+    struct engine_snapshot *snapshot = real.rocks->ops->snapshot_new(real.rocks);
+    for (uint64_t i = 0; i < KEYS; i++) {
+        delete_key(real.table, KEYS + i);
+    }
+    for (uint64_t i = 1; i <= 100; i++) {
+        REQUIRE(i % 20 != 1 || real.table->ops->flush(real.table, true) == Q_OK);
+        REQUIRE(put(real.table, i, i) == Q_OK && first_value(real.table, i) == i);
+        REQUIRE(first_value(real.table, i / 2 + 1) == i / 2 + 1);
+    }
+    EXPECT(table_stats(real.table).skipped == KEYS);
+    real.rocks->ops->snapshot_free(real.rocks, snapshot);
+    real_close(&real);
+    temporary_directory_remove(&real.directory);
+}
+
+TEST(no_gap_hides_rows_that_are_given_to_the_engine_below)
+{
+    struct bench bench;
+    bench_open(&bench);
+    char keys[2][KEY_SIZE];
+    delete_key(bench.table, 1);
+    EXPECT(first_value(bench.table, 0) == 0);
+    REQUIRE(table_vacate(bench.table, key_of(5, keys[0]), key_of(9, keys[1]), true) == Q_OK);
+    delete_key(bench.table, 2);
+    EXPECT(first_value(bench.table, 0) == 0);
+    EXPECT(put(bench.below, 7, 7) == Q_OK && first_value(bench.table, 0) == 7);
+    table_end_vacancy(bench.table);
+    EXPECT(first_value(bench.table, 0) == 7);
+    bench_close(&bench);
 }
 
 TEST(a_flush_does_not_write_over_the_file_that_a_crash_left_with_two_names)
@@ -467,6 +564,9 @@ TEST(several_writes_after_a_check_for_a_stall_do_not_wait_for_the_flusher)
 TEST_MAIN(CASE(several_writes_after_a_check_for_a_stall_do_not_wait_for_the_flusher),
           CASE(reads_and_scans_are_those_of_a_plain_engine_however_late_the_flusher_is),
           CASE(they_are_so_over_rocksdb_with_a_thread_that_flushes_and_over_restarts),
+          CASE(draining_a_queue_steps_over_each_deleted_row_once),
+          CASE(deleted_rows_in_rocksdb_are_crossed_once_although_new_keys_come_before_them),
+          CASE(no_gap_hides_rows_that_are_given_to_the_engine_below),
           CASE(a_flush_does_not_write_over_the_file_that_a_crash_left_with_two_names),
           CASE(what_is_below_is_a_prefix_of_the_writes_and_memory_stays_bounded),
           CASE(layers_that_snapshots_keep_alive_are_counted_and_make_the_others_smaller),
