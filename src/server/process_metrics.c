@@ -4,6 +4,7 @@
 #include "node/router/fetching.h"
 #include "server/allocator.h"
 #include "server/server_private.h"
+#include "store/rocks_below_table.h"
 
 #include <dirent.h>
 #include <inttypes.h>
@@ -67,6 +68,15 @@ static void print_table(const struct server *server, struct buf *out)
     metrics_number(out, "quorate_table_stalls_total", "counter",
                    "Times that writes had to wait until a flush had made room.",
                    (double)stats.stalls);
+    metrics_number(out, "quorate_storage_seeks_total", "counter", "Seeks of scans.",
+                   (double)stats.seeks);
+    metrics_number(out, "quorate_storage_skipped_rows_total", "counter",
+                   "Deleted rows that scans have stepped over.", (double)stats.skipped);
+    const struct rocks_reads reads = rocks_reads_of_thread();
+    metrics_number(out, "quorate_storage_loop_reads_total", "counter",
+                   "Blocks that the event loop has read from data files.", (double)reads.blocks);
+    metrics_number(out, "quorate_storage_loop_read_bytes_total", "counter",
+                   "Bytes of those blocks.", (double)reads.bytes);
 }
 
 static void print_memory(const struct server *server, struct buf *out)

@@ -1,0 +1,218 @@
+#!/usr/bin/python3
+# takes: 30 s
+"""The storage engine's work grows linearly with the data, whatever its shape.
+
+Each workload runs on a new node at one and ten times its size. The write-back cache is small, so
+most rows and deletions reach RocksDB. A workload is a generator: the part after its `yield` is
+measured, by the node's counters.
+"""
+import random
+import time
+
+from harness import (LONG, QUORATE, Error, Resp, Serve, case, encode, equal, expect, http_get,
+                     main, note, run, wait_until)
+
+SIZE = 10000 if LONG else 1500
+GROWTH_MAX = 13
+READ_FACTOR_MAX = 2.5
+LIMIT_S = 200
+BATCH = 500
+DAY_MS = 86400 * 1000
+VALUE_SIZE = 200
+FIELDS = 50
+COUNTERS = {"seeks": ("storage_seeks",), "skipped": ("storage_skipped_rows",),
+            "gets": ("table_hits", "table_misses"), "bytes": ("storage_loop_read_bytes",)}
+
+
+class Node:
+    def __init__(self, serve, client):
+        self.serve = serve
+        self.client = client
+
+    def send(self, commands):
+        commands = list(commands)
+        for start in range(0, len(commands), BATCH):
+            batch = commands[start:start + BATCH]
+            self.client.send(b"".join(encode(*words) for words in batch))
+            for words in batch:
+                reply = self.client.read()
+                expect(not isinstance(reply, Error), f"{words[:2]}: {reply}")
+
+    def metric(self, name):
+        lines = http_get(self.serve.http(1), "/metrics")[2].decode().splitlines()
+        return next(int(float(line.split()[1])) for line in lines
+                    if line.startswith(f"quorate_{name} "))
+
+    def work(self):
+        return {kind: sum(self.metric(f"{name}_total") for name in names)
+                for kind, names in COUNTERS.items()}
+
+    def tool(self, *words):
+        code, _, errors = run([QUORATE, *words, "--http", f"127.0.0.1:{self.serve.http(1)}"],
+                              limit_s=LIMIT_S)
+        equal(code, 0, errors)
+
+
+def measure(workload, size):
+    options = ["--shards", 1, "--table-memory", "1M", "--checksum-every-ms", 0,
+               "--request-timeout-ms", 60000]
+    with Serve(1, options) as serve:
+        serve.start_all()
+        with Resp(serve.resp(1), limit_s=LIMIT_S) as client:
+            node = Node(serve, client)
+            steps = workload(node, size)
+            next(steps)
+            before = node.work()
+            next(steps, None)
+            work = {kind: count - before[kind] for kind, count in node.work().items()}
+    note(f"{size} rows: {work}")
+    return work
+
+
+def linear(what, reads_values_once=False):
+    """Whether a compaction has dropped the deleted rows is a matter of timing. So the small run
+    counts as at least two steps a row."""
+    def register(workload):
+        @case(f"{what}: ten times the data is at most {GROWTH_MAX} times the work")
+        def check():
+            small, large = measure(workload, SIZE), measure(workload, 10 * SIZE)
+            steps = [work["seeks"] + work["skipped"] + work["gets"] for work in (small, large)]
+            expect(0 < steps[1] <= GROWTH_MAX * max(steps[0], 2 * SIZE), f"steps: {steps}")
+            if reads_values_once:
+                factor = large["bytes"] / (10 * SIZE * VALUE_SIZE)
+                expect(0 < factor <= READ_FACTOR_MAX, f"it read {factor:.1f} times the data")
+    return register
+
+
+def now_ms():
+    return int(time.time() * 1000)
+
+
+def value():
+    return random.randbytes(VALUE_SIZE)
+
+
+# --- Expiry ---
+
+
+def expire_beside_writes(node, commands, size):
+    """The deadlines have passed already, and take effect when the measurement begins."""
+    node.send([("Q.HOLDEXPIRY",), *commands])
+    yield
+    node.send([("Q.RESUMEEXPIRY",), *[("SET", "other", 1)] * (size // 16 + 1)])
+    wait_until(lambda: node.metric("expiring_keys") == 0, LIMIT_S, "the keys are purged")
+
+
+@linear("keys that expire at one time")
+def equal_deadlines(node, size):
+    due = now_ms() - 1000
+    return expire_beside_writes(node, [("SET", n, 1, "PXAT", due) for n in range(size)], size)
+
+
+@linear("keys that expire at different times")
+def spread_deadlines(node, size):
+    due = now_ms() - 1000
+    return expire_beside_writes(node, [("SET", n, 1, "PXAT", due - n) for n in range(size)], size)
+
+
+@linear("fields of many hashes that expire at one time")
+def field_deadlines(node, size):
+    due = now_ms() - 1000
+    commands = [words for n in range(size) for words in
+                (("HSET", n, "a", 1, "b", 1), ("HPEXPIREAT", n, due, "FIELDS", 1, "a"))]
+    return expire_beside_writes(node, commands, size)
+
+
+def expire_one_by_one(node, size):
+    for number in range(size // 100):
+        node.send([("SET", f"short{number}", 1, "PX", 1)])
+        time.sleep(0.002)  # The next write finds this key due.
+
+
+@linear("short TTLs ahead of renewed ones")
+def renewed(node, size):
+    for days in (1, 2):
+        node.send(("SET", n, 1, "PX", days * DAY_MS) for n in range(size))
+    yield
+    expire_one_by_one(node, size)
+
+
+@linear("short TTLs ahead of deleted keys")
+def deleted(node, size):
+    node.send(("SET", n, 1, "PX", DAY_MS) for n in range(size))
+    node.send(("DEL", n) for n in range(size))
+    yield
+    expire_one_by_one(node, size)
+
+
+@linear("leaderless keys that expire at one time")
+def leaderless_deadlines(node, size):
+    node.tool("keyspace", "create", "loose", "--number", 1, "--engine", "leaderless",
+              "--shards", 1, "--rf", 1)
+    node.client.ok("SELECT", 1)
+    yield
+    due = now_ms() + 1000 + size // 20
+    node.send(("SET", n, 1, "PXAT", due) for n in range(size))
+    wait_until(lambda: node.metric("tombstones") == 0, LIMIT_S, "the keys are purged")
+
+
+# --- Commands ---
+
+
+@linear("SCAN and RANDOMKEY after nearly all keys were deleted")
+def scans_after_deletions(node, size):
+    node.send(("SET", n, 1) for n in range(size))
+    node.send(("DEL", n) for n in range(2, size))
+    yield
+    node.send([("SCAN", 0), ("RANDOMKEY",)] * (size // 100))
+
+
+@linear("draining a list, a set and a sorted set, and trimming a stream")
+def draining(node, size):
+    for start in range(0, size, FIELDS):
+        members = [random.randbytes(16) for _ in range(FIELDS)]
+        node.send([("RPUSH", "l", *members), ("SADD", "s", *members),
+                   ("ZADD", "z", *(word for member in members for word in (start, member))),
+                   ("XADD", "x", "*", *members)])
+    yield
+    for left in reversed(range(size // FIELDS)):
+        node.send([("LPOP", "l", FIELDS), ("SPOP", "s", FIELDS), ("ZPOPMIN", "z", FIELDS),
+                   ("XTRIM", "x", "MAXLEN", left)])
+
+
+# --- Bulk jobs ---
+
+
+def strings(size):
+    return [("SET", n, value()) for n in range(size)]
+
+
+def small_hashes(size):
+    return [("HSET", start, *(word for n in range(start, start + FIELDS) for word in (n, value())))
+            for start in range(0, size, FIELDS)]
+
+
+def one_large_hash(size):
+    return [("HSET", "large", *words[2:]) for words in small_hashes(size)]
+
+
+def register_bulk_jobs(shape):
+    name = shape.__name__.replace("_", " ")
+
+    @linear(f"a backup of {name}", reads_values_once=True)
+    def backup(node, size):
+        node.send(shape(size))
+        yield
+        node.tool("backup", node.serve.directory / "backup")
+
+    @linear(f"a reshard of {name}")
+    def reshard(node, size):
+        node.send(shape(size))
+        yield
+        node.tool("reshard", "default", "--shards", 2)
+
+
+for each in (strings, small_hashes, one_large_hash):
+    register_bulk_jobs(each)
+
+main()
