@@ -6,6 +6,7 @@ Each workload runs on a new node at one and ten times its size. The write-back c
 most rows and deletions reach RocksDB. A workload is a generator: the part after its `yield` is
 measured, by the node's counters.
 """
+import functools
 import random
 import time
 
@@ -167,17 +168,31 @@ def scans_after_deletions(node, size):
     node.send([("SCAN", 0), ("RANDOMKEY",)] * (size // 100))
 
 
-@linear("draining a list, a set and a sorted set, and trimming a stream")
-def draining(node, size):
-    for start in range(0, size, FIELDS):
-        members = [random.randbytes(16) for _ in range(FIELDS)]
-        node.send([("RPUSH", "l", *members), ("SADD", "s", *members),
-                   ("ZADD", "z", *(word for member in members for word in (start, member))),
-                   ("XADD", "x", "*", *members)])
+def drain(node, size, add, pop):
+    """`add` makes the command that adds a batch of members."""
+    node.send(add([random.randbytes(16) for _ in range(FIELDS)]) for _ in range(size // FIELDS))
     yield
-    for left in reversed(range(size // FIELDS)):
-        node.send([("LPOP", "l", FIELDS), ("SPOP", "s", FIELDS), ("ZPOPMIN", "z", FIELDS),
-                   ("XTRIM", "x", "MAXLEN", left)])
+    node.send([(pop, "queue", FIELDS)] * (size // FIELDS))
+    equal(node.client.ok("EXISTS", "queue"), 0)
+
+
+@case("draining a collection takes no scan, and a few gets for each element")
+def draining():
+    """A pop descends a tree, so its cost steps up with the depth and has no fixed ratio."""
+    for add, pop, gets_max in (
+            (lambda members: ("RPUSH", "queue", *members), "LPOP", 0.5),
+            (lambda members: ("ZADD", "queue", *(word for m in members for word in (m[-1], m))),
+             "ZPOPMIN", 6),
+            (lambda members: ("SADD", "queue", *members), "SPOP", 6)):
+        work = measure(functools.partial(drain, add=add, pop=pop), 10 * SIZE)
+        expect(work["skipped"] == 0 and 0 < work["gets"] <= gets_max * 10 * SIZE, f"{pop}: {work}")
+
+
+@linear("trimming a stream")
+def trimming(node, size):
+    node.send(("XADD", "stream", "*", "field", n) for n in range(size))
+    yield
+    node.send(("XTRIM", "stream", "MAXLEN", left) for left in reversed(range(0, size, FIELDS)))
 
 
 # --- Bulk jobs ---
