@@ -26,8 +26,8 @@ cd "$(dirname "$0")/.."
 #   sim/run/seeds_file             reads tests/seeds.txt
 #   sim/audit/heap_count             counts the heap for a bound; no hash depends on it
 outside='base/os/(heap|heap_try|log|clock|pages|cpu_clock|fiber)'
-outside+='|store/(os_files|rocks|rocks_(filter|ingester|level0|load|options|reclaim)|dead_bytes|disk_speed)'
-outside+='|store/compaction_gate'
+outside+='|store/(os_files|rocks|rocks_(filter|ingester|level0|load|options|reclaim))'
+outside+='|store/(compaction_gate|dead_bytes|disk_speed)'
 outside+='|sim/(main|run/(arguments|campaign|attempt|shrink|seeds_file)|crash/campaign)'
 outside+='|sim/audit/heap_count'
 
