@@ -151,9 +151,10 @@ def leaderless_deadlines(node, size):
     node.tool("keyspace", "create", "loose", "--number", 1, "--engine", "leaderless",
               "--shards", 1, "--rf", 1)
     node.client.ok("SELECT", 1)
-    yield
-    due = now_ms() + 1000 + size // 20
+    due = now_ms() + 1000 + size // 10
     node.send(("SET", n, 1, "PXAT", due) for n in range(size))
+    yield
+    node.send([("SET", "last", 1, "PX", 1)])  # On a slow machine the others may be gone already.
     wait_until(lambda: node.metric("tombstones") == 0, LIMIT_S, "the keys are purged")
 
 
