@@ -1,4 +1,5 @@
 /* Requests with a retry policy, through a node without a replica, while replicas fail. */
+#include "base/os/heap.h"
 #include "harness/loose_world.h"
 #include "harness/node_inside.h"
 #include "harness/plant_env.h"
@@ -195,6 +196,36 @@ TEST(a_write_keeps_its_timestamp_at_a_weaker_level)
     close_cluster();
 }
 
+/* Clears the version in an OUTCOMEUNKNOWN reply, as release 0.4.0 sends it. */
+static enum world_verdict hide_timestamp(struct world *of, const struct world_message *sent)
+{
+    if (world_message_type(sent) != PEER_FORWARD_REPLY ||
+        memmem(sent->body, sent->size, "OUTCOMEUNKNOWN", 14) == NULL) {
+        return watch_forwards(of, sent);
+    }
+    struct world_message *copy = heap_alloc_raw(sizeof *copy + sent->size);
+    memcpy(copy, sent, sizeof *copy + sent->size);
+    uint8_t *status = copy->body + PEER_HEADER_SIZE + 8;
+    status += *status == FORWARD_TIMED ? 1 + 4 * TIME_CAUSE_COUNT : 0;
+    REQUIRE(*status == FORWARD_DONE_TOKEN);
+    memset(status + 1, 0, 12);
+    world_post(of, copy, of->now_ms + 1);
+    heap_free(copy);
+    of->judge = watch_forwards;
+    return WORLD_DROP;
+}
+
+TEST(a_write_at_an_older_replica_is_confirmed_by_its_value)
+{
+    open_cluster();
+    world.places[replicas[2]].disk_holds = true;
+    world.judge = hide_timestamp;
+    begin_write(LEVEL_ALL, &DOWN_TO_QUORUM);
+    EXPECT(await_reply() < RETRY_LEVEL_MS + 20 && answer_starts(&client, "OK"));
+    EXPECT(writes_sent == 1 && world.judge != hide_timestamp);
+    close_cluster();
+}
+
 TEST(a_write_is_not_acknowledged_below_its_weakest_level)
 {
     open_cluster();
@@ -311,6 +342,7 @@ TEST_MAIN(CASE(a_read_goes_to_another_replica_and_the_next_one_does_not_wait),
           CASE(a_refused_write_has_no_effect_and_a_weaker_level_takes_it),
           CASE(a_write_that_reaches_no_replica_is_refused_and_never_arrives),
           CASE(a_write_keeps_its_timestamp_at_a_weaker_level),
+          CASE(a_write_at_an_older_replica_is_confirmed_by_its_value),
           CASE(a_write_is_not_acknowledged_below_its_weakest_level),
           CASE(a_write_is_not_repeated_while_its_replica_may_be_serving),
           CASE(a_write_that_a_killed_replica_has_passed_on_is_confirmed),
