@@ -124,6 +124,7 @@ def redis_7_4():
             equal(observe_version(client, "b"), before)
             contains(quorate(mixed, 1, "upgrade", "finalize")[1], f"finalized at version {NEWEST}")
             wait_finalized(mixed, [1])
+            equal(quorate(mixed, 1, "keyspace", "alter", 0, "--script-numbers", "shortest")[0], 0)
             equal(observe_version(client, "c"),
                   [None, b"7.4.0", b"7.4.0", b"0.1", b"0.1", 1, True, True])
             equal(client.ok("ZSCORE", "a", "m"), b"0.1")

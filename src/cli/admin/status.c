@@ -1,6 +1,7 @@
 #include "cli/admin/status.h"
 
 #include "cli/admin/upgrade.h"
+#include "cli/script_numbers.h"
 
 #include <string.h>
 
@@ -270,6 +271,7 @@ static void print_table(const json_t *status, FILE *out)
     print_leader_settings(status, out);
     print_leader_zones(status, out);
     print_prefixes(status, out);
+    script_numbers_print_notice(json_object_get(status, "keyspaces"), out);
     print_progress(status, out);
     print_refills(status, out);
     print_backlog(status, out);

@@ -1,6 +1,7 @@
 #include "cli/admin/upgrade.h"
 
 #include "cli/member_addresses.h"
+#include "cli/script_numbers.h"
 
 #include <string.h>
 
@@ -133,7 +134,7 @@ enum cli_exit upgrade_finalize(const struct cluster_client *client)
         return code;
     }
     /* So that the next command to this node finds the new features enabled. */
-    json_decref(cluster_fetch_version(client, map_version));
+    json_t *cluster = cluster_fetch_version(client, map_version);
     if (client->output == CLI_JSON) {
         (void)fprintf(client->out, "{\"cluster_version\": %llu, \"version\": %llu}\n",
                       (unsigned long long)cluster_version, (unsigned long long)map_version);
@@ -142,6 +143,8 @@ enum cli_exit upgrade_finalize(const struct cluster_client *client)
                       (unsigned long long)cluster_version);
         cluster_complain(client, "upgrade the program of every backup job now: an older one fails "
                                  "at the first key that its release cannot hold");
+        script_numbers_print_notice(json_object_get(cluster, "keyspaces"), client->errors);
     }
+    json_decref(cluster);
     return CLI_OK;
 }

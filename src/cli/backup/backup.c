@@ -8,6 +8,7 @@
 #include "cli/backup/backup_target.h"
 #include "cli/backup/backup_users.h"
 #include "cli/locator.h"
+#include "cli/script_numbers.h"
 
 #include <poll.h>
 #include <string.h>
@@ -49,6 +50,9 @@ static json_t *make_keyspace(const struct backup *backup, const json_t *keyspace
     }
     (void)json_object_set_new(json, "splits", make_splits(backup->map, keyspace));
     (void)json_object_set_new(json, "reshard", json_null());
+    if (script_numbers_are_legacy(backup->map, keyspace)) {
+        (void)json_object_set_new(json, "script_numbers", json_string("legacy"));
+    }
     (void)json_object_set_new(json, "data", data);
     return json;
 }

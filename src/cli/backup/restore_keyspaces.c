@@ -5,6 +5,7 @@
 #include "cli/admin/quorum.h"
 #include "cli/admin/reshard.h"
 #include "cli/backup/restore.h"
+#include "cli/script_numbers.h"
 
 #include <poll.h>
 #include <string.h>
@@ -390,6 +391,22 @@ static void copy_leader_zone(const struct restore *restore, json_t *to, const js
                      restore->name[0] != '\0' ? restore->name : name_of(from));
 }
 
+/* Scripts must go on naming the restored data as they did when they wrote it. */
+static void copy_script_numbers(const struct restore *restore, json_t *to, const json_t *from)
+{
+    const bool is_legacy = script_numbers_were_legacy(restore->manifest, from);
+    const char *setting = is_legacy ? "legacy" : "shortest";
+    if (cluster_number(restore->cluster, "cluster_version") >= 5) {
+        (void)json_object_set_new(to, "script_numbers", json_string(setting));
+    } else if (is_legacy != script_numbers_are_legacy(restore->cluster, NULL)) {
+        cluster_complain(&restore->request->client,
+                         "warning: this cluster gives the fractions of scripts another text than "
+                         "the backup's cluster did. If they are part of names, upgrade it and run "
+                         "`quorate keyspace alter %s --script-numbers %s`",
+                         restore->name[0] != '\0' ? restore->name : name_of(from), setting);
+    }
+}
+
 /* `there` is the restored keyspace, and `name` what it is going to be called. */
 static void keep_cross_slot(const struct cluster_client *client,
                             const json_t *there,
@@ -452,6 +469,7 @@ json_t *restore_final_settings(const struct restore *restore, const json_t *keys
     copy_full_order(body, keyspace);
     copy_restrictions(body, keyspace);
     copy_leader_zone(restore, body, keyspace);
+    copy_script_numbers(restore, body, keyspace);
     return body;
 }
 
@@ -477,6 +495,7 @@ bool restore_name_keyspaces(struct restore *restore)
         copy_full_order(body, first);
         copy_restrictions(body, first);
         copy_leader_zone(restore, body, first);
+        copy_script_numbers(restore, body, first);
     } else {
         (void)json_object_set_new(body, "name", unused_name(keyspaces));
     }

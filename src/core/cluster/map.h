@@ -37,9 +37,8 @@
 /* Of a node: two doors, each seen from inside and from outside. */
 #define CLUSTER_LISTENERS_MAX 4
 /* What went and is still listed, so that those who are that far behind need not take the whole. */
-#define CLUSTER_GONE_MAX 256
-/* With its terminator. */
-#define CLUSTER_NAME_SIZE_MAX 64
+#define CLUSTER_GONE_MAX      256
+#define CLUSTER_NAME_SIZE_MAX 64 /* With its terminator. */
 /* A split point of ranges; every shard has room for one. */
 #define CLUSTER_SPLIT_SIZE_MAX 63
 /* For SELECT. */
@@ -114,6 +113,7 @@ struct cluster_keyspace {
     bool is_provisional;
     /* With one shard, it has served an atomic operation that several shards would refuse. */
     bool has_cross_slot;
+    bool has_legacy_numbers;  /* Scripts get numbers with 17 digits. Cluster version 5. */
     bool refuses_cross_shard; /* Atomic operations stay in one slot. Cluster version 3. */
     uint8_t replication;      /* 1..CLUSTER_REPLICAS_MAX, CLUSTER_RF_ALL or CLUSTER_RF_GIVEN. */
     uint16_t shard_count;

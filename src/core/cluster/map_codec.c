@@ -85,6 +85,8 @@ static void write_node(struct writer *w, const struct cluster_node *node)
 #define ENGINE_LEADER_ZONE 0x80
 /* Likewise: the present and the next prefix rules follow. */
 #define ENGINE_PREFIXES 0x40
+/* Added to the engine for has_legacy_numbers; since cluster version 5. */
+#define ENGINE_LEGACY_NUMBERS 0x20
 /* Bits of the placement byte; since cluster version 2. */
 #define PLACEMENT_PROVISIONAL 0x80U
 #define PLACEMENT_CROSS_SLOT  0x40U
@@ -103,6 +105,7 @@ void map_write_keyspace(struct writer *w, const struct cluster_keyspace *keyspac
     const struct bytes zone = cluster_name_bytes(&keyspace->leader_zone);
     write_u8(w, (uint8_t)(engine + (keyspace->is_fully_ordered ? ENGINE_FULL_ORDER : 0) +
                           (zone.size > 0 ? ENGINE_LEADER_ZONE : 0) +
+                          (keyspace->has_legacy_numbers ? ENGINE_LEGACY_NUMBERS : 0) +
                           (placement_has_prefixes(keyspace) ? ENGINE_PREFIXES : 0)));
     if (zone.size > 0) {
         write_short(w, zone);
@@ -373,6 +376,8 @@ void map_read_keyspace(struct reader *r, struct cluster_keyspace *out_keyspace)
         prefix_rules_read(r, &out_keyspace->next_prefixes);
         r->failed = r->failed || !placement_has_prefixes(out_keyspace);
     }
+    out_keyspace->has_legacy_numbers = engine >= ENGINE_LEGACY_NUMBERS;
+    engine %= ENGINE_LEGACY_NUMBERS;
     r->failed = r->failed || engine < 1 || engine > ENGINE_WITH_SIBLINGS + ENGINE_FULL_ORDER;
     engine = r->failed ? 1 : engine;
     out_keyspace->is_fully_ordered = engine > ENGINE_WITH_SIBLINGS;

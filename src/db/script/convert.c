@@ -130,7 +130,16 @@ static size_t close_tables(lua_State *lua, struct level *levels, size_t depth)
     return depth;
 }
 
-void convert_from_reply(lua_State *lua, struct bytes reply, reply_adapter_fn adapt)
+static struct bytes legacy_text_of(struct bytes score, uint8_t room[DOUBLE_TEXT_MAX])
+{
+    double number = 0;
+    return double_read_bound(score, &number) ? double_print(number, room) : score;
+}
+
+void convert_from_reply(lua_State *lua,
+                        struct bytes reply,
+                        reply_adapter_fn adapt,
+                        enum legacy_scores scores)
 {
     struct sandbox *sandbox = sandbox_of(lua);
     const bool is_resp3 = sandbox->protocol == 3;
@@ -155,6 +164,11 @@ void convert_from_reply(lua_State *lua, struct bytes reply, reply_adapter_fn ada
             const struct level *level = &levels[depth++];
             lua_createtable(lua, level->shape == SHAPE_ARRAY ? (int)level->count : 0, 0);
         } else {
+            uint8_t room[DOUBLE_TEXT_MAX];
+            if ((scores == LEGACY_SCORES_IN_DOUBLES && item.kind == REPLY_DOUBLE) ||
+                (scores == LEGACY_SCORES_IN_SCAN && depth == 2 && levels[1].done % 2 == 1)) {
+                item.bytes = legacy_text_of(item.bytes, room);
+            }
             push_scalar(lua, &item, is_resp3);
             if (depth > 0) {
                 attach(lua, &levels[depth - 1]);

@@ -218,6 +218,7 @@ static bool run_script(struct calls *calls, const struct request *script, struct
     struct evaluation *evaluation = calls->evaluation;
     const struct script_host host = {calls_run, calls_check, log_line, calls};
     struct script_run run = {.seed = (uint64_t)script->b,
+                             .has_legacy_numbers = evaluation->host->has_legacy_numbers,
                              .memory_max = calls_memory_max(calls),
                              .host = &host,
                              .usage = &evaluation->usage};

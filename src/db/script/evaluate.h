@@ -47,6 +47,7 @@ struct evaluation_host {
     void (*ask_audience)(void *context, struct bytes question, struct buf *reply);
     void (*log)(void *context, int level, struct bytes text);
     void *context;
+    bool has_legacy_numbers;  /* See struct script_run. */
     raft_term term;           /* Of the entry that a write becomes. */
     uint16_t cluster_version; /* A script cannot call commands that need a later one. */
     bool has_several_shards;

@@ -36,9 +36,21 @@ _Noreturn void redis_api_raise(lua_State *lua, const char *text)
 static void push_number_text(lua_State *lua, double number)
 {
     uint8_t room[DOUBLE_TEXT_MAX];
-    push_bytes(lua, sandbox_of(lua)->limits.has_version_4
-                        ? double_print_shortest(number != 0 ? number : 0, room)
-                        : double_print(number, room));
+    const struct sandbox *sandbox = sandbox_of(lua);
+    push_bytes(lua, !sandbox->limits.has_version_4 || sandbox->run->has_legacy_numbers
+                        ? double_print(number, room)
+                        : double_print_shortest(number != 0 ? number : 0, room));
+}
+
+/* The commands of sorted sets are those that begin with Z or BZ. */
+static enum legacy_scores legacy_scores_of(struct bytes name)
+{
+    if (bytes_equal_word(name, "ZSCAN")) {
+        return LEGACY_SCORES_IN_SCAN;
+    }
+    const bool is_of_sorted_set = name.size > 2 && (bytes_equal_word(bytes_of(name.data, 1), "Z") ||
+                                                    bytes_equal_word(bytes_of(name.data, 2), "BZ"));
+    return is_of_sorted_set ? LEGACY_SCORES_IN_DOUBLES : LEGACY_SCORES_NONE;
 }
 
 /* The arguments as the words of a command, in the sandbox's scratch. NULL if one is neither a
@@ -74,6 +86,8 @@ static bool ask_host(lua_State *lua, bool only_checks)
                             : "Lua redis lib command arguments must be strings or integers");
         return false;
     }
+    const enum legacy_scores scores =
+        sandbox->run->has_legacy_numbers ? legacy_scores_of(words[0]) : LEGACY_SCORES_NONE;
     const struct script_reply result =
         (only_checks ? host->check : host->call)(host->context, words, (size_t)count);
     if (result.ends_script) {
@@ -81,7 +95,7 @@ static bool ask_host(lua_State *lua, bool only_checks)
     }
     sandbox_charge(sandbox, CALL_STEPS + result.steps);
     lua_settop(lua, 0);
-    convert_from_reply(lua, result.reply, result.adapt);
+    convert_from_reply(lua, result.reply, result.adapt, scores);
     return reply_error_text(result.reply).size == 0;
 }
 

@@ -91,6 +91,7 @@ struct script_run {
     size_t arg_count;
     size_t key_count;
     uint64_t seed;
+    bool has_legacy_numbers;        /* Numeric arguments and scores have 17 significant digits. */
     uint64_t memory_max;            /* Of its request (db/machine/meter.h); 0 = any. */
     const struct script_host *host; /* NULL = compile it only, and reply nothing on success. */
     struct script_usage *usage;

@@ -127,8 +127,13 @@ void redis_api_open(lua_State *lua);
 void json_open(lua_State *lua);
 
 /* convert.c */
+/* The items of a reply that are scores, and that the script gets with 17 significant digits. */
+enum legacy_scores { LEGACY_SCORES_NONE, LEGACY_SCORES_IN_DOUBLES, LEGACY_SCORES_IN_SCAN };
 /* Pushes the reply of a command, as Redis converts it. */
-void convert_from_reply(lua_State *lua, struct bytes reply, reply_adapter_fn adapt);
+void convert_from_reply(lua_State *lua,
+                        struct bytes reply,
+                        reply_adapter_fn adapt,
+                        enum legacy_scores scores);
 /* Pops a value, and appends it to the script's reply. */
 void convert_to_reply(lua_State *lua);
 /* Pushes table[name] without metamethods, and returns its type. */

@@ -300,6 +300,8 @@ static struct evaluation_host host_in(struct script_context *asking,
             host.value_size_max = keyspace->value_size_max;
         }
     }
+    host.has_legacy_numbers = host.cluster_version < CLUSTER_VERSION_4 ||
+                              (keyspace != NULL && keyspace->has_legacy_numbers);
     return host;
 }
 

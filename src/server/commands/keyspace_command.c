@@ -86,6 +86,9 @@ static const struct option_spec alter_specs[] = {
     LEADER_ZONE_OPTION,
     {"value-size-max", OPTION_SIZE, false, "", "largest value that the keyspace accepts", 1,
      16777216, NULL},
+    {"script-numbers", OPTION_CHOICE, false, "",
+     "how scripts turn numbers into text; legacy makes 19.989999999999998 of 19.99", 0, 0,
+     "shortest|legacy"},
     {"rename", OPTION_TEXT, false, "", "new name of the keyspace", 0, 0, NULL},
 };
 static const struct option_spec drop_specs[] = {
@@ -267,6 +270,7 @@ static enum cli_exit run_alter(const struct options *options, const struct clust
         return CLI_USAGE;
     }
     set_text(request.body, "name", options, "rename");
+    set_text(request.body, "script_numbers", options, "script-numbers");
     if (json_object_size(request.body) == 0) {
         cluster_complain(client,
                          "give at least one setting to change: see quorate keyspace alter --help");

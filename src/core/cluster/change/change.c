@@ -205,7 +205,14 @@ static int change_finalize(struct change *change)
             return change_stale(change, "node", map->nodes[i].id, map->nodes[i].changed);
         }
     }
-    (void)change_begin(change, command->cluster_version); /* No item carries the new version. */
+    const uint64_t version = change_begin(change, command->cluster_version);
+    /* Version 4 changed the text of scripts' numbers, and stored names may have the old one. */
+    if (map->cluster_version < CLUSTER_VERSION_4 && command->cluster_version >= CLUSTER_VERSION_5) {
+        for (size_t i = 0; i < map->keyspace_count; i++) {
+            map->keyspaces[i].has_legacy_numbers = true;
+            map->keyspaces[i].changed = version;
+        }
+    }
     map->cluster_version = command->cluster_version;
     return Q_OK;
 }

@@ -412,6 +412,8 @@ int change_create(struct change *change)
     if (wanted.is_provisional && there != NULL) {
         return change_none(change, there->id);
     }
+    const struct cluster_keyspace *first = cluster_map_keyspace_by_number(change->map, 0);
+    wanted.has_legacy_numbers = first != NULL && first->has_legacy_numbers;
     wanted.has_cross_slot = false;
     wanted.import = (struct import_record){0};
     wanted.first_count =
@@ -504,7 +506,8 @@ int change_alter(struct change *change)
     if (keyspace == NULL) {
         return result;
     }
-    if (is_same(keyspace, &command->keyspace)) {
+    if (is_same(keyspace, &command->keyspace) &&
+        keyspace->has_legacy_numbers == command->keyspace.has_legacy_numbers) {
         return change_none(change, keyspace->id);
     }
     if (keyspace->changed != command->made_for) {
@@ -530,6 +533,7 @@ int change_alter(struct change *change)
     keyspace->replication = command->keyspace.replication;
     keyspace->value_size_max = command->keyspace.value_size_max;
     keyspace->refuses_cross_shard = command->keyspace.refuses_cross_shard;
+    keyspace->has_legacy_numbers = command->keyspace.has_legacy_numbers;
     keyspace->leader_zone = command->keyspace.leader_zone;
     keyspace->quota = command->keyspace.quota;
     const struct cluster_keyspace *successor = cluster_map_successor(change->map, keyspace->id);

@@ -252,6 +252,13 @@ bool http_cluster_read_keyspace(struct http_session *http,
                           bytes_of_text("prefixes"));
         return false;
     }
+    if (out_keyspace->has_script_numbers && map->cluster_version < CLUSTER_VERSION_5) {
+        http_answer_error(http, 409, "refused",
+                          "script_numbers needs cluster version 5: upgrade every node, then run "
+                          "quorate upgrade finalize",
+                          bytes_of_text("script_numbers"));
+        return false;
+    }
     if (out_keyspace->said.quota > 0 && map->cluster_version < CLUSTER_VERSION_2) {
         http_answer_error(http, 409, "refused",
                           "a quota needs cluster version 2: upgrade every node, then run quorate "

@@ -181,6 +181,11 @@ json_t *http_keyspace_json(const struct control *control,
     if (keyspace->leader_zone.text[0] != '\0') {
         (void)json_object_set_new(json, "leader_zone", json_string(keyspace->leader_zone.text));
     }
+    if (map->cluster_version >= CLUSTER_VERSION_5) {
+        (void)json_object_set_new(
+            json, "script_numbers",
+            json_string(keyspace->has_legacy_numbers ? "legacy" : "shortest"));
+    }
     if (keyspace->quota > 0) {
         (void)json_object_set_new(json, "quota", http_json_of_count(keyspace->quota));
     }

@@ -83,6 +83,14 @@ static bool take_cross_shard(const json_t *value, void *out)
     return keyspace->said.refuses_cross_shard || is_word(value, "allow");
 }
 
+static bool take_script_numbers(const json_t *value, void *out)
+{
+    struct http_keyspace *keyspace = out;
+    keyspace->has_script_numbers = true;
+    keyspace->said.has_legacy_numbers = is_word(value, "legacy");
+    return keyspace->said.has_legacy_numbers || is_word(value, "shortest");
+}
+
 static bool take_leader_zone(const json_t *value, void *out)
 {
     struct http_keyspace *keyspace = out;
@@ -246,6 +254,7 @@ static const struct http_field fields[] = {
     {"value_size_max", "a number of bytes from 1 to 16777216", take_value_size},
     {"quota", "a number of bytes up to 2^50, or 0 for none", take_quota},
     {"leader_zone", "the name of a zone, or null for none", take_leader_zone},
+    {"script_numbers", "\"shortest\" or \"legacy\"", take_script_numbers},
     {"cross_slot", "true: the mark cannot be taken back", take_cross_slot},
     {"prefixes",
      "a list of texts of 1 to 63 printable ASCII characters without '{', 510 bytes in all",
@@ -272,7 +281,7 @@ static bool says_more(const struct http_keyspace *wanted)
            wanted->has_placement || wanted->has_engine || wanted->has_conflicts ||
            wanted->has_virtual_nodes || wanted->has_level || wanted->has_floor ||
            wanted->has_value_size || wanted->has_order || wanted->has_quota ||
-           wanted->has_cross_shard || wanted->has_leader_zone;
+           wanted->has_cross_shard || wanted->has_leader_zone || wanted->has_script_numbers;
 }
 
 bool http_keyspace_read(struct bytes body,
@@ -287,6 +296,12 @@ bool http_keyspace_read(struct bytes body,
     }
     if (is_new && !out_keyspace->has_name) {
         *out_error = (struct http_fields_error){"a keyspace needs a name", "name"};
+        return false;
+    }
+    if (is_new && out_keyspace->has_script_numbers) {
+        *out_error = (struct http_fields_error){
+            "a new keyspace takes this setting from database 0: change it afterwards",
+            "script_numbers"};
         return false;
     }
     if (out_keyspace->said.keeps_siblings && out_keyspace->has_engine &&
@@ -404,6 +419,8 @@ void http_keyspace_alter(const struct http_keyspace *wanted,
     keyspace->refuses_cross_shard =
         wanted->has_cross_shard ? said->refuses_cross_shard : present->refuses_cross_shard;
     keyspace->leader_zone = wanted->has_leader_zone ? said->leader_zone : present->leader_zone;
+    keyspace->has_legacy_numbers =
+        wanted->has_script_numbers ? said->has_legacy_numbers : present->has_legacy_numbers;
     keyspace->quota = wanted->has_quota ? said->quota : present->quota;
 }
 

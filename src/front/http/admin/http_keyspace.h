@@ -24,6 +24,7 @@ struct http_keyspace {
     bool has_value_size;
     bool has_quota;
     bool has_leader_zone;
+    bool has_script_numbers;
     bool has_cross_shard;
     bool has_prefixes;
     bool is_forced;               /* Of a reshard: although cross-slot operations will fail. */

@@ -116,7 +116,42 @@ TEST(an_import_record_needs_version_4_and_a_late_command_cannot_undo_it)
     EXPECT(apply(&end) == Q_OK && record->write_digest == UINT32_MAX);
 }
 
-TEST_MAIN(CASE(a_second_select_finds_the_keyspace_of_the_first),
+static void finalize(uint16_t version)
+{
+    REQUIRE(apply(&(struct cluster_command){.kind = CLUSTER_COMMAND_FINALIZE,
+                                            .made_for = map.version,
+                                            .cluster_version = version}) == Q_OK);
+}
+
+TEST(only_an_upgrade_that_skips_version_4_keeps_legacy_numbers)
+{
+    for (uint16_t from = CLUSTER_VERSION_2; from <= CLUSTER_VERSION_4; from++) {
+        found();
+        finalize(from);
+        EXPECT(create("db3", 3, true) == Q_OK && !follower.keyspaces[0].has_legacy_numbers);
+        finalize(CLUSTER_VERSION_5);
+        EXPECT(follower.keyspaces[0].has_legacy_numbers == (from < CLUSTER_VERSION_4));
+        EXPECT(follower.keyspaces[1].has_legacy_numbers == (from < CLUSTER_VERSION_4));
+    }
+}
+
+TEST(commands_that_the_finalization_overtakes_do_not_lose_legacy_numbers)
+{
+    found();
+    struct cluster_command command = {
+        .kind = CLUSTER_COMMAND_ALTER, .made_for = map.version, .keyspace = map.keyspaces[0]};
+    REQUIRE(cluster_name_set(&command.keyspace.name, bytes_of_text("other")) == Q_OK);
+    finalize(CLUSTER_VERSION_5);
+    EXPECT(apply(&command) != Q_OK && follower.keyspaces[0].has_legacy_numbers);
+    command.kind = CLUSTER_COMMAND_CREATE;
+    command.keyspace.number = 3;
+    EXPECT(apply(&command) == Q_OK && follower.keyspaces[1].has_legacy_numbers);
+    EXPECT(apply(&command) == Q_OK && !answer.changed);
+}
+
+TEST_MAIN(CASE(only_an_upgrade_that_skips_version_4_keeps_legacy_numbers),
+          CASE(commands_that_the_finalization_overtakes_do_not_lose_legacy_numbers),
+          CASE(a_second_select_finds_the_keyspace_of_the_first),
           CASE(an_import_record_needs_version_4_and_a_late_command_cannot_undo_it),
           CASE(a_provisional_keyspace_gives_up_its_name_and_number_and_cannot_be_claimed_then),
           CASE(alter_takes_the_number_of_a_provisional_keyspace),
