@@ -32,6 +32,7 @@ if(QUORATE_LTO AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_BUILD_TYPE STREQ
     node/router/admission.c node/router/answering.c node/router/attached_reads.c
     node/router/causality.c node/router/counting.c node/router/elsewhere.c
     node/router/expiring.c node/router/fetching.c node/router/forwarding.c node/router/keyspaces.c
+    node/router/large_replies.c node/links/pieces.c
     node/router/leasing.c node/router/pipeline*.c node/router/reading.c
     node/router/request_body.c node/router/request_state.c node/router/requests.c
     node/router/raft_*.c node/router/resolver.c node/router/routing.c node/router/scripting.c

@@ -2,9 +2,9 @@
 
 #include "base/err.h"
 #include "db/machine/versions.h"
-#include "node/leaderless/pieces.h"
 #include "node/leaderless/shards.h"
 #include "node/links/peer_message.h"
+#include "node/links/pieces.h"
 #include "node/raft/groups.h"
 #include "sim/fault/atlas.h"
 #include "sim/world/world.h"

@@ -4,6 +4,7 @@
 #include "sim/fault/departures.h"
 #include "sim/fault/disk_pressure.h"
 #include "sim/fault/empty_restarts.h"
+#include "sim/fault/large_reads.h"
 #include "sim/fault/leader_zones.h"
 #include "sim/fault/new_addresses.h"
 #include "sim/fault/refounding.h"
@@ -15,8 +16,9 @@
 
 /* Each scenario builds a cluster of its own, for its share of the seeds. */
 static void (*const SCENARIOS[])(uint64_t seed, struct violation *violation) = {
-    split_brain_judge, refounding_judge,    new_addresses_judge, empty_restarts_judge,
-    departures_judge,  disk_pressure_judge, leader_zones_judge,  spreading_damage_judge,
+    split_brain_judge,    refounding_judge,       new_addresses_judge,
+    empty_restarts_judge, departures_judge,       disk_pressure_judge,
+    leader_zones_judge,   spreading_damage_judge, large_reads_judge,
 };
 
 static void run_operator(const struct sim_options *options, struct violation *violation)

@@ -1,8 +1,8 @@
 /* What leaderless replicas say, in words. */
 #include "base/err.h"
 #include "core/leaderless/message.h"
-#include "node/leaderless/pieces.h"
 #include "node/leaderless/replica_status.h"
+#include "node/links/pieces.h"
 #include "node/node.h"
 #include "sim/run/trace.h"
 

@@ -2,8 +2,8 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "front/turn.h"
-#include "node/leaderless/pieces.h"
 #include "node/leaderless/repair/page_reader.h"
+#include "node/links/pieces.h"
 #include "node/router/blocking/stream_history.h"
 #include "sim/audit/health.h"
 #include "sim/world/cold_engine.h"
@@ -221,7 +221,7 @@ static bool start_node(struct host *host)
     const int err = node_start(&options, &host->env, &host->node, error, sizeof error);
     host->is_in_start = false;
     if (err == Q_OK && rovers_message_size_max(world) != SIZE_MAX) {
-        pieces_set_limit(host->node->leaderless, rovers_message_size_max(world));
+        pieces_set_limit(host->node->links, rovers_message_size_max(world));
     }
     if (err == Q_OK) {
         advertise(host);

@@ -2,8 +2,8 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/os/heap.h"
-#include "node/leaderless/pieces.h"
 #include "node/links/peer_message.h"
+#include "node/links/pieces.h"
 #include "node/links/upgrade.h"
 #include "sim/world/world.h"
 

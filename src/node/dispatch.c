@@ -41,6 +41,7 @@
 #include "node/raft/resume_driver.h"
 #include "node/router/blocking/blocking.h"
 #include "node/router/forward_check.h"
+#include "node/router/large_replies.h"
 #include "node/router/requests.h"
 #include "node/router/resolver.h"
 
@@ -185,6 +186,7 @@ static void receive_by_type(struct node *node,
     case PEER_FORWARD:
     case PEER_FORWARD_ORDERED: forward_receive(node->router, from, header, r); return;
     case PEER_FORWARD_CHECK: forward_check_receive(node->router, from, header, r); return;
+    case PEER_PIECE: large_replies_receive(node->router, from, header->via, r); return;
     case PEER_OUTCOMES: resolver_receive(node->router, from, header, r); return;
     case PEER_RELAY: return; /* receive_relayed. */
     case PEER_BROADCAST: broadcasts_receive(node->links, from, header, r); return;

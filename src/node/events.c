@@ -6,12 +6,14 @@
 #include "node/control/rebalance/resharding.h"
 #include "node/leaderless/shards.h"
 #include "node/links/peers.h"
+#include "node/links/pieces.h"
 #include "node/node.h"
 #include "node/raft/groups.h"
 #include "node/raft/liveness.h"
 #include "node/router/attached_reads.h"
 #include "node/router/blocking/blocking.h"
 #include "node/router/fetching.h"
+#include "node/router/large_replies.h"
 #include "node/router/requests.h"
 
 static void peer_added(struct peer *peer)
@@ -55,6 +57,20 @@ static bool takes_part(void *owner)
     return node_takes_part(node->groups);
 }
 
+static bool reply_advanced(void *owner, node_id from, uint64_t id, size_t reply_size)
+{
+    struct node *node = owner;
+    return large_replies_note_progress(node->router, from, id, reply_size);
+}
+
+static struct buf *begin_leaderless_piece(void *owner, node_id to, size_t size)
+{
+    struct node *node = owner;
+    return leaderless_shards_may_run(node->leaderless)
+               ? leaderless_send_bytes(node->leaderless, to, PIECES_GROUP, size)
+               : NULL;
+}
+
 struct links_events node_links_events(struct node *node)
 {
     return (struct links_events){
@@ -65,6 +81,8 @@ struct links_events node_links_events(struct node *node)
         .clock_changed = clock_changed,
         .time_settled = time_settled,
         .takes_part = takes_part,
+        .reply_advanced = reply_advanced,
+        .begin_leaderless_piece = begin_leaderless_piece,
     };
 }
 

@@ -29,6 +29,7 @@
 #include "node/links/broadcast.h"
 #include "node/links/cluster_clock.h"
 #include "node/links/nonmembers.h"
+#include "node/links/pieces.h"
 #include "node/links/upgrade.h"
 #include "node/node.h"
 #include "node/raft/archive_holds.h"
@@ -47,6 +48,7 @@
 #include "node/raft/resume_driver.h"
 #include "node/router/blocking/blocking.h"
 #include "node/router/key_stats/key_stats.h"
+#include "node/router/large_replies.h"
 #include "node/router/long_scripts/long_scripts.h"
 #include "node/router/map_change.h"
 #include "node/router/pipeline_lanes.h"
@@ -110,6 +112,8 @@ static void start_groups(struct node *node)
     X(control, resharding_turn, resharding_deadline)                                               \
     X(control, planning_turn, planning_deadline)                                                   \
     X(control, retire_tick, retire_deadline)                                                       \
+    X(links, pieces_turn, pieces_deadline)                                                         \
+    X(router, large_replies_turn, large_replies_deadline)                                          \
     X(leaderless, leaderless_shards_turn, leaderless_shards_deadline)                              \
     X(leaderless, hints_turn, hints_deadline)                                                      \
     X(links, broadcasts_turn, broadcasts_deadline)

@@ -1,13 +1,13 @@
 /* Fuzz: the reassembly of large messages. The input is a series of
  *
- *   peer 1 | size 1 | a message about PIECES_GROUP
+ *   peer 1 | size 1 | the body of a PEER_PIECE
  *
  * for a node of incarnation 1. A message is complete only with the piece that reaches its stated
  * size, ends with that piece, and is delivered once. */
 #include "base/check.h"
 #include "base/os/heap.h"
 #include "harness/node_inside.h"
-#include "node/leaderless/pieces.h"
+#include "node/links/pieces.h"
 
 #define PEERS 2
 
@@ -18,6 +18,14 @@ struct delivered {
     uint64_t incarnation;
     uint64_t id;
 };
+
+static bool wants_even_ids(void *owner, node_id from, uint64_t id, size_t size)
+{
+    (void)owner;
+    (void)from;
+    (void)size;
+    return id % 2 == 0;
+}
 
 static void check_message(struct bytes message, struct bytes piece, struct delivered *last)
 {
@@ -38,27 +46,25 @@ static void check_message(struct bytes message, struct bytes piece, struct deliv
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct leaderless_shards *leaderless = heap_alloc(sizeof *leaderless);
-    leaderless->ctx = heap_alloc(sizeof *leaderless->ctx);
+    struct links *links = heap_alloc(sizeof *links);
+    links->ctx = heap_alloc(sizeof *links->ctx);
     struct delivered delivered[PEERS] = {{0}};
     struct reader r = reader_of(bytes_of(data, size));
-    leaderless->ctx->identity.incarnation = 1;
-    leaderless->links = heap_alloc(sizeof *leaderless->links);
-    leaderless->links->ctx = leaderless->ctx;
-    leaderless->pieces = pieces_new();
+    links->ctx->identity.incarnation = 1;
+    links->events.reply_advanced = wants_even_ids;
+    links->pieces = pieces_new();
     while (reader_left(&r) > 0 && !r.failed) {
         const node_id peer = read_u8(&r) % PEERS;
         const struct bytes piece = read_bytes(&r, read_u8(&r));
         struct buf message;
-        if (pieces_receive(leaderless, peer + 1, piece, &message)) {
+        if (pieces_receive(links, peer + 1, (struct pieces_path){0}, piece, &message)) {
             check_message(buf_bytes(&message), piece, &delivered[peer]);
             buf_deinit(&message);
         }
-        Q_CHECK(pieces_incoming(leaderless, peer + 1).size <= size);
+        Q_CHECK(pieces_incoming(links, peer + 1).size <= size);
     }
-    pieces_free(leaderless->pieces);
-    heap_free(leaderless->ctx);
-    heap_free(leaderless->links);
-    heap_free(leaderless);
+    pieces_free(links->pieces);
+    heap_free(links->ctx);
+    heap_free(links);
     return 0;
 }

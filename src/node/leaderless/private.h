@@ -75,7 +75,6 @@ struct leaderless_shards {
     struct list talking;                 /* Peers with messages that have not left yet. */
     struct rounds *rounds;               /* Owned. */
     struct merging *merging;             /* Owned. */
-    struct pieces *pieces;               /* Owned. */
     struct hints *hints;                 /* Owned. */
     struct origin_operation *operations; /* Owned: scratch for messages. */
     uint32_t fetches;                    /* The last number given to one. */

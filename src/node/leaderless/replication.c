@@ -11,11 +11,11 @@
 #include "node/leaderless/moves/life_driver.h"
 #include "node/leaderless/moves/predecessor.h"
 #include "node/leaderless/moves/successor.h"
-#include "node/leaderless/pieces.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/repair/transfer.h"
 #include "node/leaderless/rounds/rounds.h"
 #include "node/links/peers.h"
+#include "node/links/pieces.h"
 #include "node/links/resend.h"
 #include "node/raft/disk_space.h"
 #include "node/raft/groups.h"
@@ -32,6 +32,8 @@
 #define ASK_STABLE_MS 200
 /* Deletions forgotten at a time and replica. */
 #define PURGE_MAX 1000
+
+static const struct pieces_path PIECES_PATH = {.is_leaderless = true};
 
 /* ---- out ---- */
 
@@ -50,7 +52,6 @@ static void flush_peer(struct leaderless_shards *shards, struct peer *peer)
 
 void leaderless_shards_flush(struct leaderless_shards *shards)
 {
-    pieces_turn(shards);
     struct list *link = list_first(&shards->talking);
     while (link != NULL) {
         flush_peer(shards, LIST_ITEM(link, struct leaderless_shards_peer, said_link)->peer);
@@ -99,9 +100,9 @@ struct buf *leaderless_send(struct leaderless_shards *shards,
     const size_t most = LEADERLESS_MESSAGE_HEAD_MAX + message->key.size + message->record.size +
                         message->receipts.size + message->since.size;
     struct buf *out =
-        pieces_are_needed(shards, most + tail_size)
-            ? pieces_begin(shards, to, PEER_LEADERLESS, name_of(message->kind, group, message),
-                           8 + most + tail_size)
+        pieces_are_needed(shards->links, most + tail_size)
+            ? pieces_begin(shards->links, to, PIECES_PATH, PEER_LEADERLESS,
+                           name_of(message->kind, group, message), 8 + most + tail_size)
             : said_to(shards, to);
     if (out == NULL) {
         return NULL;
@@ -617,10 +618,10 @@ static bool is_being_answered(const struct leaderless_shards *shards,
                               const struct leaderless_message *message)
 {
     if (message->kind == LEADERLESS_MSG_ASK && message->asks) {
-        return pieces_have(shards, from, name_of(LEADERLESS_MSG_ANSWER, 0, message));
+        return pieces_have(shards->links, from, name_of(LEADERLESS_MSG_ANSWER, 0, message));
     }
     return message->kind == LEADERLESS_MSG_FETCH &&
-           pieces_have(shards, from, name_of(LEADERLESS_MSG_STATE, 0, message));
+           pieces_have(shards->links, from, name_of(LEADERLESS_MSG_STATE, 0, message));
 }
 
 /* False when it is malformed. */
@@ -651,8 +652,8 @@ static bool take_message(struct leaderless_shards *shards,
 static void take_piece(struct leaderless_shards *shards, node_id from, struct bytes piece)
 {
     struct buf whole;
-    if (!pieces_receive(shards, from, piece, &whole)) {
-        transfer_note_piece(shards, from, pieces_incoming(shards, from));
+    if (!pieces_receive(shards->links, from, PIECES_PATH, piece, &whole)) {
+        transfer_note_piece(shards, from, pieces_incoming(shards->links, from));
         return;
     }
     struct reader r = reader_of(buf_bytes(&whole));

@@ -13,7 +13,6 @@
 #include "node/leaderless/moves/lost_replicas.h"
 #include "node/leaderless/moves/predecessor.h"
 #include "node/leaderless/moves/successor.h"
-#include "node/leaderless/pieces.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/repair/transfer.h"
 #include "node/leaderless/rounds/rounds.h"
@@ -51,7 +50,6 @@ struct leaderless_shards *leaderless_shards_new(struct node_context *ctx,
     shards->scrubs.look_at_ms = UINT64_MAX;
     median_clock_init(&shards->clock, NULL, false);
     shards->merging = merging_new();
-    shards->pieces = pieces_new();
     shards->hints = hints_new();
     rounds_init(shards);
     router_set_leaderless(router, &LEADERLESS_OPS, shards);
@@ -69,7 +67,6 @@ void leaderless_shards_free(struct leaderless_shards *shards)
 {
     rounds_deinit(shards);
     merging_free(shards->merging);
-    pieces_free(shards->pieces);
     hints_free(shards->hints);
     heap_free(shards->operations);
     conflicts_free(shards->conflicts);
@@ -612,14 +609,12 @@ uint64_t leaderless_shards_deadline(const struct leaderless_shards *shards)
     if (!list_is_empty(&shards->talking)) {
         return shards->ctx->now_ms;
     }
-    const uint64_t pieces_ms = pieces_deadline(shards);
     if (shards->count == 0) {
-        return pieces_ms;
+        return UINT64_MAX;
     }
     const uint64_t scrub_ms = scrubs_deadline(shards);
     uint64_t at_ms = rounds_deadline(shards);
     at_ms = scrub_ms < at_ms ? scrub_ms : at_ms;
-    at_ms = pieces_ms < at_ms ? pieces_ms : at_ms;
     const uint64_t stranded_ms = stranded_deadline(shards);
     at_ms = stranded_ms < at_ms ? stranded_ms : at_ms;
     const uint64_t push_ms = leaderless_shards_push_deadline(shards);

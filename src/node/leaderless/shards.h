@@ -37,7 +37,6 @@ struct transfer;
 struct moving;
 struct filling;
 struct merging;
-struct pieces;
 struct hints;
 struct write_round;
 

@@ -3,6 +3,8 @@
 #ifndef Q_NODE_LINKS_EVENTS_H
 #define Q_NODE_LINKS_EVENTS_H
 
+#include "base/ids.h"
+#include "base/os/buf.h"
 #include "node/parts.h"
 
 #include <stdbool.h>
@@ -21,6 +23,10 @@ struct links_events {
     void (*time_settled)(void *owner);
     /* A question: has this node passed the check that its directory is not an old copy? */
     bool (*takes_part)(void *owner);
+    /* A piece of the reply to forward `id` has arrived (pieces.h). False declines the rest. */
+    bool (*reply_advanced)(void *owner, node_id from, uint64_t id, size_t reply_size);
+    /* Where to append a leaderless piece of that size; NULL = it cannot be sent. */
+    struct buf *(*begin_leaderless_piece)(void *owner, node_id to, size_t size);
 };
 
 #endif

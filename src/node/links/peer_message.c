@@ -27,7 +27,7 @@ static bool is_known(uint8_t type)
         return true;
     }
     if ((type >= PEER_FORWARD_CHECK && type <= PEER_OUTCOMES) || type == PEER_CHANNELS ||
-        type == PEER_HEALTH || type == PEER_TERMS || type == PEER_ARCHIVES) {
+        type == PEER_HEALTH || type == PEER_TERMS || type == PEER_ARCHIVES || type == PEER_PIECE) {
         return true;
     }
     return type == PEER_CLOCK || (type >= PEER_HELLO && type <= PEER_ALIVE) ||

@@ -69,6 +69,7 @@ enum peer_message_type {
     PEER_VERSION = 34,
     PEER_CHANNELS = 85, /* node/links/channels.h */
     PEER_HEALTH = 86,   /* node/control/health/health_report.h */
+    PEER_PIECE = 87,    /* node/links/pieces.h */
     PEER_PROBE = 45,    /* compat/common/node/roll_call_message.h */
     PEER_PROBE_ANSWER = 46,
     PEER_HINTS = 49, /* A batch: core/leaderless/hint.h */

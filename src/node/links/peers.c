@@ -8,6 +8,7 @@
 #include "node/links/broadcast.h"
 #include "node/links/incarnation_order.h"
 #include "node/links/nonmembers.h"
+#include "node/links/pieces.h"
 #include "node/links/private.h"
 #include "node/links/upgrade.h"
 
@@ -227,6 +228,7 @@ struct links *links_new(struct node_context *ctx, struct links_events events)
     struct links *links = heap_alloc(sizeof *links);
     links->ctx = ctx;
     links->events = events;
+    links->pieces = pieces_new();
     broadcasts_init(links);
     return links;
 }
@@ -237,5 +239,6 @@ void links_free(struct links *links)
     peers_deinit(links);
     nonmembers_forget(links);
     upgrade_stop(links);
+    pieces_free(links->pieces);
     heap_free(links);
 }

@@ -16,6 +16,7 @@ struct links {
     struct nonmembers nonmembers;
     struct cluster_clock clock;
     struct upgrade *upgrade;       /* Owned. */
+    struct pieces *pieces;         /* Owned. */
     struct broadcasts *broadcasts; /* Owned. */
 };
 

@@ -42,7 +42,8 @@ void relay_send_end(struct links *links, node_id to, node_id via)
 static bool may_be_relayed(enum peer_message_type type)
 {
     return type == PEER_FORWARD || type == PEER_FORWARD_ORDERED || type == PEER_FORWARD_REPLY ||
-           type == PEER_FORWARD_CHECK || type == PEER_WAIT || type == PEER_WAIT_REPLY;
+           type == PEER_FORWARD_CHECK || type == PEER_WAIT || type == PEER_WAIT_REPLY ||
+           type == PEER_PIECE;
 }
 
 static void pass_on(struct links *links, node_id sender, node_id receiver, struct bytes message)

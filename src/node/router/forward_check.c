@@ -1,12 +1,12 @@
 #include "node/router/forward_check.h"
 
 #include "base/mark.h"
-#include "base/os/heap.h"
 #include "node/context/context.h"
 #include "node/links/peers.h"
 #include "node/links/relay.h"
 #include "node/raft/groups.h"
 #include "node/router/check_message.h"
+#include "node/router/large_replies.h"
 #include "node/router/private.h"
 #include "node/router/resolver.h"
 
@@ -201,17 +201,20 @@ static void tell_pending(struct router *router,
                          node_id via,
                          struct check_message answer)
 {
-    uint64_t *ids = heap_alloc_raw((router->request_count + 1) * sizeof *ids);
-    size_t count = 0;
+    struct buf found = {0};
+    (void)buf_reserve(&found, (router->request_count + 1) * sizeof(uint64_t));
+    large_replies_list(router, peer, &found);
     struct list *all = &router->deadlines;
     for (struct list *link = all->next; link != all; link = link->next) {
         const struct node_request *request = LIST_ITEM(link, struct node_request, deadline_link);
         const struct remote_request *remote = (const struct remote_request *)request;
         if (request_is_remote(request) && remote->origin == peer->id &&
             remote->origin_incarnation == peer->incarnation) {
-            ids[count++] = remote->origin_id;
+            buf_append(&found, bytes_of(&remote->origin_id, sizeof(uint64_t)));
         }
     }
+    uint64_t *ids = (void *)found.data;
+    const size_t count = buf_size(&found) / sizeof *ids;
     qsort(ids, count, sizeof *ids, compare_ids);
     struct buf encoded = {0};
     for (size_t i = 0; i < count; i++) {
@@ -220,7 +223,7 @@ static void tell_pending(struct router *router,
     answer.pending = buf_bytes(&encoded);
     send(router, peer->id, via, &answer);
     buf_deinit(&encoded);
-    heap_free(ids);
+    buf_deinit(&found);
 }
 
 void forward_check_reconnected(struct router *router, node_id peer_id)
@@ -270,7 +273,7 @@ static bool is_lost(const struct router *router,
         (report->message->kind == CHECK_CONTROL)) {
         return false;
     }
-    /* A large leaderless reply is sent in pieces, which an answer to a question overtakes. */
+    /* Releases before 0.5.0 do not list a leaderless reply that they are sending in pieces. */
     if (group_is_leaderless(router->groups, request->group) &&
         report->message->kind != CHECK_RECONNECTED) {
         return false;

@@ -23,6 +23,7 @@
 #include "node/context/payload.h"
 #include "node/links/peer_message.h"
 #include "node/links/peers.h"
+#include "node/links/pieces.h"
 #include "node/links/relay.h"
 #include "node/raft/gathering.h"
 #include "node/raft/groups.h"
@@ -30,6 +31,7 @@
 #include "node/router/blocking/blocking.h"
 #include "node/router/forward_check.h"
 #include "node/router/forward_window.h"
+#include "node/router/large_replies.h"
 #include "node/router/pipeline_lanes.h"
 #include "node/router/private.h"
 #include "node/router/request_body.h"
@@ -54,9 +56,6 @@
 #define STREAM_HAS_READS 0x80U
 /* Another, of cluster version 4: request_waited_ms follows, as a u16. */
 #define STREAM_HAS_WAITED 0x40U
-
-/* The largest reply that fits into a frame, with room for headers. */
-#define FORWARD_REPLY_MAX (FRAME_SIZE_MAX - 128)
 
 static enum forward_status done_status(const struct remote_request *remote)
 {
@@ -213,7 +212,7 @@ Q_NOINLINE bool forward_send(struct router *router, struct node_request *request
     return true;
 }
 
-static struct node_request *find_forwarded(struct router *router, uint64_t id)
+struct node_request *forward_find(struct router *router, uint64_t id)
 {
     for (struct hash_entry *link = hash_table_chain(&router->forwarded, id); link != NULL;
          link = link->next) {
@@ -346,7 +345,7 @@ void forward_reply_receive(struct router *router, node_id from, struct reader *r
         status = read_u8(r);
     }
     const struct bytes reply = read_bytes(r, reader_left(r));
-    struct node_request *request = find_forwarded(router, id);
+    struct node_request *request = forward_find(router, id);
     if (r->failed || request == NULL || status > FORWARD_HINTED) {
         Q_MARK_IF(FORWARD_REPLY_LATE, !r->failed && request == NULL);
         return; /* The reply is malformed, a duplicate, or too late. */
@@ -485,15 +484,6 @@ void forward_leader_changed(struct router *router, struct route *route, node_id 
 
 /* ---- the asked side ---- */
 
-/* A leaderless value, and so its reply, may exceed a frame. */
-static bool goes_in_pieces(const struct router *router,
-                           const struct remote_request *remote,
-                           size_t size)
-{
-    return router->leaderless->is_large(router->leaderless_shards, size) &&
-           group_is_leaderless(router->groups, remote->base.group);
-}
-
 /* Only a request that was slow carries its times back. */
 static void append_times(const struct router *router,
                          const struct request_times *times,
@@ -523,19 +513,15 @@ static void send_reply(struct router *router,
         return;
     }
     const size_t size = buf_size(&remote->hint) + reply.size;
-    const bool is_large = goes_in_pieces(router, remote, size);
-    struct buf *out =
-        is_large
-            ? router->leaderless->begin_large_reply(router->leaderless_shards, remote,
-                                                    22 + TOKEN_SIZE_MAX + size)
-            : begin_message(router, &remote->base, remote->origin, remote->via, PEER_FORWARD_REPLY);
+    const bool is_large = large_reply_is_needed(router, remote, size);
+    struct buf *out = is_large ? large_reply_begin(router, remote, size)
+                               : begin_message(router, &remote->base, remote->origin, remote->via,
+                                               PEER_FORWARD_REPLY);
     if (out == NULL) {
         return;
     }
     buf_append_uint(out, remote->origin_id, 8);
-    if (!is_large) {
-        append_times(router, &remote->base.times, out);
-    }
+    append_times(router, &remote->base.times, out);
     if (buf_size(&remote->hint) > 0) {
         buf_append_uint(out, FORWARD_HINTED, 1);
         buf_append(out, buf_bytes(&remote->hint));
@@ -563,16 +549,14 @@ static void remote_done(struct node_request *request, struct bytes reply)
     struct remote_request *remote = remote_of(request);
     struct router *router = request->owner;
     struct buf too_big = {0};
-    const uint64_t limit = memory_limit_of_node(router->groups, remote->origin);
-    if (reply.size > FORWARD_REPLY_MAX && !goes_in_pieces(router, remote, reply.size)) {
+    if (!pieces_fits_frame(router->links, reply.size) &&
+        !large_reply_is_needed(router, remote, reply.size)) {
         /* Only reads have such replies (WRITE_REPLY_SIZE_MAX). */
         reply_error(&too_big, "TOOBIG",
                     "the reply is too large to be passed on by another node; ask for a smaller "
-                    "range, or the leader");
+                    "range, or the leader, or run quorate upgrade finalize");
         reply = buf_bytes(&too_big);
-    } else if (limit != 0 && METER_REPLY_COPIES * reply.size > limit &&
-               !request_is_write(request) && meter_may_refuse(&request->request)) {
-        meter_refuse(&too_big, limit);
+    } else if (!large_reply_fits(router, request, remote->origin, reply.size, &too_big)) {
         reply = buf_bytes(&too_big);
     }
     send_reply(router, remote, request->refused ? FORWARD_REFUSED : done_status(remote), reply);
@@ -586,8 +570,7 @@ static void remote_done(struct node_request *request, struct bytes reply)
     heap_free(remote);
 }
 
-/* Sends RETRY, with the group's leader if this node knows it. */
-static void send_retry(struct router *router, const struct remote_request *remote)
+void forward_send_retry(struct router *router, const struct remote_request *remote)
 {
     const struct replica *replica = groups_replica(router->groups, remote->base.group);
     uint8_t leader[4];
@@ -599,7 +582,7 @@ static void send_retry(struct router *router, const struct remote_request *remot
 Q_NOINLINE void forward_reply_retry(struct router *router, struct node_request *request)
 {
     struct remote_request *remote = remote_of(request);
-    send_retry(router, remote);
+    forward_send_retry(router, remote);
     router_cancel(router, request);
     heap_free(remote);
 }
@@ -683,7 +666,7 @@ static void answer_without_request(struct router *router,
         replica->raft.role == RAFT_LEADER) {
         send_term(router, remote, replica);
     } else {
-        send_retry(router, remote);
+        forward_send_retry(router, remote);
     }
 }
 

@@ -42,6 +42,7 @@ struct router {
     struct lanes lanes;
     struct attached_reads attached;
     struct hash_table forwarded; /* By id. */
+    struct list deferred_reads;  /* See large_replies.h. */
     size_t read_bytes;           /* Size of the read replies of this turn. */
     uint64_t read_ms;            /* Time spent on reads in this turn. */
     struct buf spare_reply;      /* An empty buffer that reads reuse. */

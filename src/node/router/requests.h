@@ -156,7 +156,11 @@ void forward_receive(struct router *router,
                      node_id from,
                      const struct peer_header *,
                      struct reader *r);
+/* The request that waits for the reply to that forward; NULL = none does. */
+struct node_request *forward_find(struct router *router, uint64_t id);
 void forward_reply_receive(struct router *router, node_id from, struct reader *r);
+/* Sends RETRY, with the group's leader if this node knows it. */
+void forward_send_retry(struct router *router, const struct remote_request *remote);
 /* Answers a remote request with RETRY and frees it. */
 void forward_reply_retry(struct router *router, struct node_request *request);
 /* The peer restarted or its connection broke: what was forwarded there is in doubt. */

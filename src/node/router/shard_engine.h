@@ -44,12 +44,6 @@ struct leaderless_ops {
                               struct bytes reply);
     /* Every copy has all writes up to this time. */
     hlc_time (*stable_time)(const struct leaderless_shards *leaderless);
-    /* A reply of that size does not fit into one frame. */
-    bool (*is_large)(const struct leaderless_shards *leaderless, size_t size);
-    /* As links_send_begin for such a reply, without a links_send_end. */
-    struct buf *(*begin_large_reply)(struct leaderless_shards *leaderless,
-                                     const struct remote_request *remote,
-                                     size_t size);
 };
 void router_set_leaderless(struct router *router,
                            const struct leaderless_ops *ops,

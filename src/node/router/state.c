@@ -5,6 +5,7 @@
 #include "base/os/heap.h"
 #include "node/links/peers.h"
 #include "node/router/cross_shard/adapter.h"
+#include "node/router/large_replies.h"
 #include "node/router/private.h"
 #include "node/router/scripting.h"
 
@@ -18,6 +19,7 @@ struct router *router_new(struct node_context *ctx, struct links *links, struct 
     list_init(&router->counting);
     list_init(&router->scan_snapshots);
     list_init(&router->inquiries);
+    list_init(&router->deferred_reads);
     router->forwarded.buckets_min = REQUEST_BUCKETS_MIN;
     lanes_init(router);
     attached_reads_init(router);
@@ -34,6 +36,7 @@ void router_free(struct router *router)
 {
     cross_shard_free(router->cross_shard);
     reservations_deinit(&router->reservations);
+    large_replies_deinit(router);
     lanes_deinit(router);
     attached_reads_deinit(router);
     fetching_deinit(router);

@@ -8,10 +8,10 @@
 #include "node/leaderless/clock_driver.h"
 #include "node/leaderless/moves/life_driver.h"
 #include "node/leaderless/moves/predecessor.h"
-#include "node/leaderless/pieces.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/repair/page.h"
 #include "node/links/peers.h"
+#include "node/links/pieces.h"
 #include "node/links/resend.h"
 #include "node/links/upgrade.h"
 #include "node/raft/groups.h"
@@ -190,7 +190,7 @@ static void ask(struct leaderless_replica *replica, struct source *source)
     const bool has_left = shard == NULL || !cluster_members_have(&shard->replicas, source->from);
     const bool is_silent =
         shards->ctx->now_ms >= source->since_ms + GIVE_UP_MS &&
-        shards->ctx->now_ms >= pieces_heard_at_ms(shards, source->from) + GIVE_UP_MS;
+        shards->ctx->now_ms >= pieces_heard_at_ms(shards->links, source->from) + GIVE_UP_MS;
     const bool gives_up = source->is_asked && (has_left || is_silent);
     const bool is_resumable = node_has_version(replica->ctx, CLUSTER_VERSION_4);
     if (gives_up || has_left) {

@@ -19,9 +19,9 @@
 #include "node/context/context.h"
 #include "node/leaderless/clock_driver.h"
 #include "node/leaderless/moves/life_driver.h"
-#include "node/leaderless/pieces.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/repair/page.h"
+#include "node/links/pieces.h"
 #include "node/links/resend.h"
 #include "node/links/upgrade.h"
 #include "node/raft/groups.h"
@@ -148,7 +148,7 @@ void transfer_stop_from(struct leaderless_replica *replica, node_id from)
 /* A page may be arriving in pieces, or be queued behind other large messages. */
 static uint64_t or_last_piece(const struct leaderless_replica *replica, uint64_t at_ms)
 {
-    const uint64_t piece_ms = pieces_heard_at_ms(replica->shards, replica->transfer->from);
+    const uint64_t piece_ms = pieces_heard_at_ms(replica->shards->links, replica->transfer->from);
     return piece_ms > at_ms ? piece_ms : at_ms;
 }
 

@@ -9,10 +9,10 @@
 #include "db/machine/keys.h"
 #include "node/context/context.h"
 #include "node/leaderless/clock_driver.h"
-#include "node/leaderless/pieces.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/repair/page_reader.h"
 #include "node/leaderless/repair/transfer.h"
+#include "node/links/pieces.h"
 #include "node/raft/groups.h"
 #include "node/raft/read_ahead.h"
 
@@ -129,7 +129,7 @@ static bool has_room(const struct leaderless_replica *replica, const struct tran
     }
     /* A page that travels in pieces would be overtaken by the next one. */
     return sender->sent_count - sender->acknowledged_count < sender->window &&
-           size < WINDOW_MAX * PAGE_SIZE && !pieces_are_needed(replica->shards, size);
+           size < WINDOW_MAX * PAGE_SIZE && !pieces_are_needed(replica->shards->links, size);
 }
 
 /* False after the last page, or if the state cannot be read. */

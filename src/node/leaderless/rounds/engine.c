@@ -10,7 +10,6 @@
 #include "node/context/payload.h"
 #include "node/leaderless/hints/hints.h"
 #include "node/leaderless/merging.h"
-#include "node/leaderless/pieces.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/rounds/retry.h"
 #include "node/leaderless/rounds/rounds.h"
@@ -92,14 +91,6 @@ static hlc_time stable_time(const struct leaderless_shards *shards)
     return shards->stable.time;
 }
 
-static struct buf *begin_large_reply(struct leaderless_shards *shards,
-                                     const struct remote_request *remote,
-                                     size_t size)
-{
-    const struct pieces_name name = {{0, remote->origin_incarnation, remote->origin_id}};
-    return pieces_begin(shards, remote->origin, PEER_FORWARD_REPLY, name, size);
-}
-
 const struct leaderless_ops LEADERLESS_OPS = {
     .engine = {.take = take, .local_replica = local_replica, .inspect = inspect},
     .submit_with_retry = retry_submit,
@@ -107,6 +98,4 @@ const struct leaderless_ops LEADERLESS_OPS = {
     .drop = round_drop,
     .take_hinted_reply = hints_take_reply,
     .stable_time = stable_time,
-    .is_large = pieces_are_needed,
-    .begin_large_reply = begin_large_reply,
 };

@@ -1,9 +1,9 @@
 /* No key stops repair: values that exceed a frame, many siblings, many tombstones. */
 #include "harness/loose_world.h"
 #include "harness/node_inside.h"
-#include "node/leaderless/pieces.h"
 #include "node/leaderless/repair/transfer.h"
 #include "node/leaderless/replica_status.h"
+#include "node/links/pieces.h"
 
 #include <stdio.h>
 
@@ -53,7 +53,7 @@ static void open_with_small_frames(size_t limit)
     oversized = 0;
     world.judge = drop_large;
     for (node_id at = 1; at <= 3; at++) {
-        pieces_set_limit(loose_node(at)->leaderless, limit);
+        pieces_set_limit(loose_node(at)->links, limit);
     }
     loose_cut_off(3, true);
     for (int i = 0; i < 100; i++) {
@@ -111,7 +111,8 @@ TEST(whatever_pieces_come_a_message_is_delivered_whole_and_at_most_once)
         const uint64_t id = 2 + i / 200 - prng_chance(&prng, 1, 4);
         struct buf whole;
         draw_piece(&prng, id, &piece);
-        if (!pieces_receive(loose_node(1)->leaderless, 2, buf_bytes(&piece), &whole)) {
+        if (!pieces_receive(loose_node(1)->links, 2, (struct pieces_path){.is_leaderless = true},
+                            buf_bytes(&piece), &whole)) {
             continue;
         }
         EXPECT(id > last_id && buf_size(&whole) == MESSAGE_SIZE);
@@ -163,12 +164,12 @@ TEST(pieces_of_another_message_do_not_hide_a_stalled_transfer)
         buf_append_uint(&frame, 1, 1);
         const uint64_t head[] = {1, 1, offset, loose_node(3)->ctx->identity.incarnation, 1000};
         buf_append(&frame, bytes_of(head, sizeof head));
-        buf_append_uint(&frame, PEER_FORWARD_REPLY, 1);
+        buf_append_uint(&frame, PEER_HINTS, 1);
         struct reader r = reader_of(buf_bytes(&frame));
         leaderless_shards_receive(loose_node(3)->leaderless, 2, &r);
         root_run_for(&world, 100);
     }
-    EXPECT(pieces_incoming(loose_node(3)->leaderless, 2).size == 30 && stalled_ms(3) >= 3000);
+    EXPECT(pieces_incoming(loose_node(3)->links, 2).size == 30 && stalled_ms(3) >= 3000);
     buf_deinit(&frame);
     loose_close();
 }

@@ -1,8 +1,8 @@
 /* Data crosses a saturated link about once, and lost data is still sent again. */
 #include "harness/loose_world.h"
 #include "harness/node_inside.h"
-#include "node/leaderless/pieces.h"
 #include "node/links/broadcast.h"
+#include "node/links/pieces.h"
 
 #include <stdio.h>
 
@@ -142,8 +142,8 @@ TEST(the_pieces_of_a_large_message_are_sent_once)
 {
     open_cluster(1);
     keep_log_bytes(1000);
-    pieces_set_limit(loose_node(1)->leaderless, 3 * VALUE_SIZE);
-    pieces_set_limit(loose_node(2)->leaderless, 3 * VALUE_SIZE);
+    pieces_set_limit(loose_node(1)->links, 3 * VALUE_SIZE);
+    pieces_set_limit(loose_node(2)->links, 3 * VALUE_SIZE);
     write_without_node_3();
     EXPECT(node_3_catches_up(300));
     loose_close();

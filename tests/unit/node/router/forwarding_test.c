@@ -383,7 +383,7 @@ TEST(a_node_that_stops_does_not_say_nothing_was_done_of_what_is_in_doubt)
     world_close(&world);
 }
 
-TEST(a_reply_that_fits_no_frame_is_said_to_be_too_big)
+TEST(a_reply_arrives_whole_whether_or_not_it_fits_a_frame)
 {
     struct world world;
     struct answer answer = {0};
@@ -404,7 +404,8 @@ TEST(a_reply_that_fits_no_frame_is_said_to_be_too_big)
         answer_ask(&world, follower, &answer,
                    (struct request){.op = OP_MGET, .args = keys, .arg_count = count}, 0);
         answer_wait(&world, &answer);
-        EXPECT(count == 19 ? answer.item.kind == REPLY_ARRAY : answer_starts(&answer, "TOOBIG "));
+        EXPECT(answer.item.kind == REPLY_ARRAY &&
+               buf_size(&answer.reply) / VALUE_SIZE_DEFAULT == count);
     }
     answer_deinit(&answer);
     world_close(&world);
@@ -422,4 +423,4 @@ TEST_MAIN(CASE(a_follower_answers_what_the_leader_did),
           CASE(a_refusal_by_the_leader_is_passed_on_at_once),
           CASE(a_second_try_that_is_refused_does_not_make_the_first_undone),
           CASE(a_node_that_stops_does_not_say_nothing_was_done_of_what_is_in_doubt),
-          CASE(a_reply_that_fits_no_frame_is_said_to_be_too_big))
+          CASE(a_reply_arrives_whole_whether_or_not_it_fits_a_frame))

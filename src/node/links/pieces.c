@@ -1,23 +1,27 @@
-#include "node/leaderless/pieces.h"
+#include "node/links/pieces.h"
 
 #include "base/mark.h"
+#include "base/min_max.h"
 #include "base/os/heap.h"
 #include "node/context/context.h"
-#include "node/leaderless/private.h"
-#include "node/leaderless/shards.h"
 #include "node/links/peers.h"
+#include "node/links/private.h"
+#include "node/links/relay.h"
 #include "node/links/resend.h"
 
 /* The largest plain value with its key and a full page or stretch before it goes whole. */
 #define WHOLE_SIZE_MAX (VALUE_SIZE_MAX + (size_t)1024 * 1024)
 #define PIECE_SIZE     ((size_t)1024 * 1024)
+/* The rest of a frame is for headers. */
+#define FRAME_BODY_SIZE_MAX (FRAME_SIZE_MAX - 128)
 /* A larger message would not fit into one batch of the log. */
 #define MESSAGE_SIZE_MAX ((uint64_t)1 << 30)
 /* What may wait for one peer, unless it is a single message. */
-#define QUEUE_COUNT_MAX 16
-#define QUEUE_SIZE_MAX  ((size_t)256 * 1024 * 1024)
-#define RESEND_MS       300
-#define GIVE_UP_MS      5000
+#define QUEUE_COUNT_MAX   16
+#define QUEUE_SIZE_MAX    ((size_t)256 * 1024 * 1024)
+#define RESEND_MS         300
+#define RELAYED_RESEND_MS 1000 /* No echo tells whether a relayed piece is still queued. */
+#define GIVE_UP_MS        5000
 /* The receiver is given time to act on a message before a repetition is sent: 32 MB/s. */
 #define BYTES_PER_MS ((size_t)32 * 1024)
 
@@ -25,6 +29,7 @@ enum kind { KIND_PIECE = 1, KIND_TAKEN = 2 };
 
 struct outgoing {
     struct pieces_name name;
+    struct pieces_path path;
     uint64_t id;
     uint64_t incarnation; /* Of the receiver. */
     struct buf message;   /* Owned. */
@@ -54,6 +59,8 @@ struct pieces {
     uint64_t last_id;
     size_t whole_size_max;
     size_t piece_size;
+    size_t frame_size_max;
+    size_t queue_size_max;
 };
 
 struct pieces *pieces_new(void)
@@ -62,6 +69,8 @@ struct pieces *pieces_new(void)
     list_init(&pieces->lanes);
     pieces->whole_size_max = WHOLE_SIZE_MAX;
     pieces->piece_size = PIECE_SIZE;
+    pieces->frame_size_max = FRAME_BODY_SIZE_MAX;
+    pieces->queue_size_max = QUEUE_SIZE_MAX;
     return pieces;
 }
 
@@ -97,15 +106,21 @@ void pieces_free(struct pieces *pieces)
     heap_free(pieces);
 }
 
-void pieces_set_limit(struct leaderless_shards *shards, size_t size)
+void pieces_set_limit(struct links *links, size_t size)
 {
-    shards->pieces->whole_size_max = size;
-    shards->pieces->piece_size = size;
+    links->pieces->whole_size_max = size;
+    links->pieces->piece_size = size;
 }
 
-static struct lane *find_lane(const struct leaderless_shards *shards, node_id peer)
+void pieces_set_frame_limit(struct links *links, size_t frame_size, size_t queue_size)
 {
-    struct list *lanes = &shards->pieces->lanes;
+    links->pieces->frame_size_max = frame_size;
+    links->pieces->queue_size_max = queue_size;
+}
+
+static struct lane *find_lane(const struct links *links, node_id peer)
+{
+    struct list *lanes = &links->pieces->lanes;
     for (struct list *link = lanes->next; link != lanes; link = link->next) {
         struct lane *lane = LIST_ITEM(link, struct lane, link);
         if (lane->peer == peer) {
@@ -115,66 +130,88 @@ static struct lane *find_lane(const struct leaderless_shards *shards, node_id pe
     return NULL;
 }
 
-static struct lane *lane_to(struct leaderless_shards *shards, node_id peer)
+static struct lane *lane_to(struct links *links, node_id peer)
 {
-    struct lane *lane = find_lane(shards, peer);
+    struct lane *lane = find_lane(links, peer);
     if (lane == NULL) {
         lane = heap_alloc(sizeof *lane);
         lane->peer = peer;
-        list_append(&shards->pieces->lanes, &lane->link);
+        list_append(&links->pieces->lanes, &lane->link);
     }
     return lane;
 }
 
 /* ---- sending ---- */
 
-bool pieces_are_needed(const struct leaderless_shards *shards, size_t size)
+bool pieces_are_needed(const struct links *links, size_t size)
 {
-    return size > shards->pieces->whole_size_max &&
-           node_has_version(shards->ctx, CLUSTER_VERSION_2);
+    return size > links->pieces->whole_size_max && node_has_version(links->ctx, CLUSTER_VERSION_2);
 }
 
-bool pieces_have(const struct leaderless_shards *shards, node_id to, struct pieces_name name)
+bool pieces_fits_frame(const struct links *links, size_t size)
 {
-    const struct lane *lane = find_lane(shards, to);
+    return size <= links->pieces->frame_size_max;
+}
+
+bool pieces_queued_at(const struct links *links,
+                      node_id to,
+                      size_t index,
+                      struct pieces_name *out_name)
+{
+    const struct lane *lane = find_lane(links, to);
+    if (lane == NULL || index >= lane->count) {
+        return false;
+    }
+    *out_name = lane->queue[index].name;
+    return true;
+}
+
+bool pieces_have(const struct links *links, node_id to, struct pieces_name name)
+{
+    const struct lane *lane = find_lane(links, to);
     for (size_t i = 0; lane != NULL && i < lane->count; i++) {
         if (memcmp(&lane->queue[i].name, &name, sizeof name) == 0) {
             return true;
         }
     }
-    return lane != NULL && shards->ctx->now_ms < lane->last_until_ms &&
+    return lane != NULL && links->ctx->now_ms < lane->last_until_ms &&
            memcmp(&lane->last, &name, sizeof name) == 0;
 }
 
-struct buf *pieces_begin(struct leaderless_shards *shards,
+struct buf *pieces_begin(struct links *links,
                          node_id to,
+                         struct pieces_path path,
                          enum peer_message_type type,
                          struct pieces_name name,
                          size_t size)
 {
-    const struct peer *peer = links_peer(shards->links, to);
-    if (peer == NULL || pieces_have(shards, to, name)) {
+    const struct peer *peer = links_peer(links, to);
+    if (peer == NULL || pieces_have(links, to, name)) {
         return NULL;
     }
-    struct lane *lane = lane_to(shards, to);
+    struct lane *lane = lane_to(links, to);
     size_t queued = size;
     for (size_t i = 0; i < lane->count; i++) {
         queued += buf_size(&lane->queue[i].message);
+        /* An earlier message on a broken path would hold this one up. */
+        if (!path.is_leaderless && !lane->queue[i].path.is_leaderless) {
+            lane->queue[i].path = path;
+        }
     }
-    const size_t size_max = shards->ctx->options.log_memory_max > 0 &&
-                                    shards->ctx->options.log_memory_max < QUEUE_SIZE_MAX
-                                ? shards->ctx->options.log_memory_max
-                                : QUEUE_SIZE_MAX;
+    const size_t memory = links->ctx->options.log_memory_max;
+    const size_t size_max = min_u64(memory > 0 ? memory : SIZE_MAX, links->pieces->queue_size_max);
     if (lane->count == QUEUE_COUNT_MAX || (lane->count > 0 && queued > size_max)) {
         return NULL;
     }
     if (lane->count == 0) {
-        lane->send_at_ms = shards->ctx->now_ms;
-        lane->moved_at_ms = shards->ctx->now_ms;
+        lane->send_at_ms = links->ctx->now_ms;
+        lane->moved_at_ms = links->ctx->now_ms;
     }
     struct outgoing *outgoing = &lane->queue[lane->count++];
-    *outgoing = (struct outgoing){
-        .name = name, .id = ++shards->pieces->last_id, .incarnation = peer->incarnation};
+    *outgoing = (struct outgoing){.name = name,
+                                  .path = path,
+                                  .id = ++links->pieces->last_id,
+                                  .incarnation = peer->incarnation};
     (void)buf_reserve(&outgoing->message, 1 + size);
     buf_append_uint(&outgoing->message, type, 1);
     return &outgoing->message;
@@ -189,26 +226,41 @@ static void append_head(
     buf_append_uint(out, offset, 8);
 }
 
-static void send_piece(struct leaderless_shards *shards, struct lane *lane)
+/* NULL: the piece or acknowledgement of that size is lost. Otherwise end it with end_send. */
+static struct buf *begin_send(struct links *links, node_id to, struct pieces_path path, size_t size)
+{
+    return path.is_leaderless ? links->events.begin_leaderless_piece(links->events.owner, to, size)
+                              : relay_send_begin(links, to, path.via, PEER_PIECE);
+}
+
+static void end_send(struct links *links, node_id to, struct pieces_path path)
+{
+    if (!path.is_leaderless) {
+        relay_send_end(links, to, path.via);
+    }
+}
+
+static void send_piece(struct links *links, struct lane *lane)
 {
     const struct outgoing *outgoing = &lane->queue[0];
     const struct bytes message = buf_bytes(&outgoing->message);
     const size_t left = message.size - lane->taken;
-    const size_t most = shards->pieces->piece_size;
+    const size_t most = links->pieces->piece_size;
     const struct bytes data = bytes_of(message.data + lane->taken, left < most ? left : most);
-    if (!resend_admit(shards->links, lane->peer, lane->sent_at_ms, data.size)) {
-        lane->send_at_ms = shards->ctx->now_ms + RESEND_POLL_MS;
+    const bool is_relayed = outgoing->path.via != NODE_NONE;
+    if (!is_relayed && !resend_admit(links, lane->peer, lane->sent_at_ms, data.size)) {
+        lane->send_at_ms = links->ctx->now_ms + RESEND_POLL_MS;
         return;
     }
-    lane->sent_at_ms = shards->ctx->now_ms;
-    struct buf *out =
-        leaderless_send_bytes(shards, lane->peer, PIECES_GROUP, PIECES_HEAD_SIZE + data.size);
-    lane->send_at_ms = shards->ctx->now_ms + RESEND_MS;
+    lane->sent_at_ms = links->ctx->now_ms;
+    struct buf *out = begin_send(links, lane->peer, outgoing->path, PIECES_HEAD_SIZE + data.size);
+    lane->send_at_ms = links->ctx->now_ms + (is_relayed ? RELAYED_RESEND_MS : RESEND_MS);
     if (out != NULL) {
-        append_head(out, KIND_PIECE, shards->ctx->identity.incarnation, outgoing->id, lane->taken);
+        append_head(out, KIND_PIECE, links->ctx->identity.incarnation, outgoing->id, lane->taken);
         buf_append_uint(out, outgoing->incarnation, 8);
         buf_append_uint(out, message.size, 8);
         buf_append(out, data);
+        end_send(links, lane->peer, outgoing->path);
     }
 }
 
@@ -248,8 +300,18 @@ static bool follow(struct lane *lane, uint64_t incarnation, uint64_t id)
     return incarnation == lane->from_incarnation && id == lane->from_id;
 }
 
-bool pieces_receive(struct leaderless_shards *shards,
+static bool is_wanted(const struct links *links, const struct lane *lane, size_t size)
+{
+    struct reader r = reader_of(buf_bytes(&lane->incoming));
+    const uint8_t type = read_u8(&r);
+    const uint64_t id = read_u64(&r);
+    return r.failed || type != PEER_FORWARD_REPLY ||
+           links->events.reply_advanced(links->events.owner, lane->peer, id, size);
+}
+
+bool pieces_receive(struct links *links,
                     node_id from,
+                    struct pieces_path path,
                     struct bytes in,
                     struct buf *out_message)
 {
@@ -258,16 +320,16 @@ bool pieces_receive(struct leaderless_shards *shards,
     const uint64_t incarnation = read_u64(&r);
     const uint64_t id = read_u64(&r);
     const uint64_t offset = read_u64(&r);
-    struct lane *lane = lane_to(shards, from);
+    struct lane *lane = lane_to(links, from);
     if (kind == KIND_TAKEN && reader_is_done(&r) &&
-        incarnation == shards->ctx->identity.incarnation) {
-        note_taken(shards->ctx, lane, id, offset);
+        incarnation == links->ctx->identity.incarnation) {
+        note_taken(links->ctx, lane, id, offset);
         return false;
     }
     const uint64_t to_incarnation = read_u64(&r);
     const uint64_t size = read_u64(&r);
     const struct bytes data = read_bytes(&r, reader_left(&r));
-    if (r.failed || kind != KIND_PIECE || to_incarnation != shards->ctx->identity.incarnation ||
+    if (r.failed || kind != KIND_PIECE || to_incarnation != links->ctx->identity.incarnation ||
         size > MESSAGE_SIZE_MAX || offset >= size || data.size == 0 || data.size > size - offset ||
         !follow(lane, incarnation, id)) {
         return false;
@@ -276,13 +338,19 @@ bool pieces_receive(struct leaderless_shards *shards,
     if (is_next) {
         buf_append(&lane->incoming, data);
         lane->arrived += data.size;
-        lane->heard_at_ms = shards->ctx->now_ms;
+        lane->heard_at_ms = links->ctx->now_ms;
     }
-    struct buf *out = leaderless_send_bytes(shards, from, PIECES_GROUP, PIECES_HEAD_SIZE - 16);
+    const bool is_declined = is_next && !is_wanted(links, lane, size);
+    if (is_declined) {
+        buf_deinit(&lane->incoming);
+        lane->arrived = size;
+    }
+    struct buf *out = begin_send(links, from, path, PIECES_HEAD_SIZE - 16);
     if (out != NULL) {
         append_head(out, KIND_TAKEN, incarnation, id, lane->arrived);
+        end_send(links, from, path);
     }
-    if (!is_next || lane->arrived < size) {
+    if (!is_next || is_declined || lane->arrived < size) {
         return false;
     }
     Q_MARK(LEADERLESS_REASSEMBLED);
@@ -291,54 +359,54 @@ bool pieces_receive(struct leaderless_shards *shards,
     return true;
 }
 
-struct bytes pieces_incoming(const struct leaderless_shards *shards, node_id from)
+struct bytes pieces_incoming(const struct links *links, node_id from)
 {
-    const struct lane *lane = find_lane(shards, from);
+    const struct lane *lane = find_lane(links, from);
     return lane != NULL ? buf_bytes(&lane->incoming) : bytes_of(NULL, 0);
 }
 
-uint64_t pieces_heard_at_ms(const struct leaderless_shards *shards, node_id from)
+uint64_t pieces_heard_at_ms(const struct links *links, node_id from)
 {
-    const struct lane *lane = find_lane(shards, from);
+    const struct lane *lane = find_lane(links, from);
     return lane != NULL ? lane->heard_at_ms : 0;
 }
 
 /* ---- time ---- */
 
-static void lane_turn(struct leaderless_shards *shards, struct lane *lane, const struct peer *peer)
+static void lane_turn(struct links *links, struct lane *lane, const struct peer *peer)
 {
-    if (buf_size(&lane->incoming) > 0 && shards->ctx->now_ms >= lane->heard_at_ms + GIVE_UP_MS) {
+    if (buf_size(&lane->incoming) > 0 && links->ctx->now_ms >= lane->heard_at_ms + GIVE_UP_MS) {
         buf_deinit(&lane->incoming);
     }
     /* A peer that takes nothing has no use for what waits behind, either. */
-    const bool is_stuck = shards->ctx->now_ms >= lane->moved_at_ms + GIVE_UP_MS;
+    const bool is_stuck = links->ctx->now_ms >= lane->moved_at_ms + GIVE_UP_MS;
     while (lane->count > 0 && (is_stuck || lane->queue[0].incarnation != peer->incarnation)) {
-        drop_first(lane, shards->ctx->now_ms);
+        drop_first(lane, links->ctx->now_ms);
     }
-    if (lane->count > 0 && shards->ctx->now_ms >= lane->send_at_ms) {
-        send_piece(shards, lane);
+    if (lane->count > 0 && links->ctx->now_ms >= lane->send_at_ms) {
+        send_piece(links, lane);
     }
 }
 
-void pieces_turn(struct leaderless_shards *shards)
+void pieces_turn(struct links *links)
 {
-    struct list *lanes = &shards->pieces->lanes;
+    struct list *lanes = &links->pieces->lanes;
     struct list *link = lanes->next;
     while (link != lanes) {
         struct lane *lane = LIST_ITEM(link, struct lane, link);
-        const struct peer *peer = links_peer(shards->links, lane->peer);
+        const struct peer *peer = links_peer(links, lane->peer);
         link = link->next;
         if (peer == NULL) {
             lane_free(lane);
         } else {
-            lane_turn(shards, lane, peer);
+            lane_turn(links, lane, peer);
         }
     }
 }
 
-uint64_t pieces_deadline(const struct leaderless_shards *shards)
+uint64_t pieces_deadline(const struct links *links)
 {
-    const struct list *lanes = &shards->pieces->lanes;
+    const struct list *lanes = &links->pieces->lanes;
     uint64_t at_ms = UINT64_MAX;
     for (struct list *link = lanes->next; link != lanes; link = link->next) {
         const struct lane *lane = LIST_ITEM(link, struct lane, link);
@@ -349,5 +417,5 @@ uint64_t pieces_deadline(const struct leaderless_shards *shards)
             at_ms = lane->heard_at_ms + GIVE_UP_MS;
         }
     }
-    return at_ms > shards->ctx->now_ms ? at_ms : shards->ctx->now_ms;
+    return at_ms > links->ctx->now_ms ? at_ms : links->ctx->now_ms;
 }
