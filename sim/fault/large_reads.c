@@ -16,6 +16,7 @@
 #define FRAME_SIZE  1000
 #define VALUE_SIZE  ((size_t)100 * FRAME_SIZE)
 #define TIMEOUT_MS  5000
+#define STALL_MS    1000 /* Longer than an election timeout. */
 #define SETTLE_MS   3000
 #define PATIENCE_MS 120000
 
@@ -34,7 +35,8 @@ struct scenario {
     uint8_t values[KEYS][VALUE_SIZE]; /* A value begins with its key. */
     size_t pending_count;
     const char *stage;
-    uint64_t delay_ms; /* Of every message. */
+    uint64_t delay_ms;         /* Of every message. */
+    uint64_t stalled_until_ms; /* Nothing reaches the outsider before. */
     struct cluster_shard shard;
     node_id outsider; /* The node without a replica. */
     bool is_leaderless;
@@ -47,6 +49,10 @@ static void run_for(struct scenario *scenario, uint64_t duration_ms)
         for (node_id from = 1; from <= NODES; from++) {
             for (node_id to = 1; to <= NODES; to++) {
                 ward->places[from].delayed_until_ms[to] = ward->now_ms + scenario->delay_ms;
+            }
+            if (scenario->stalled_until_ms > ward->now_ms + scenario->delay_ms) {
+                ward->places[from].delayed_until_ms[scenario->outsider] =
+                    scenario->stalled_until_ms;
             }
         }
         ward_step(ward);
@@ -193,7 +199,7 @@ static uint64_t count_forwards(const struct scenario *scenario)
     return status.forwarded;
 }
 
-/* The transfer takes longer than the request's timeout. */
+/* The transfer takes longer than the request's timeout, and stalls once. */
 static void read_over_slow_links(struct scenario *scenario)
 {
     scenario->stage = "on a slow link";
@@ -202,6 +208,8 @@ static void read_over_slow_links(struct scenario *scenario)
     const uint64_t before = count_forwards(scenario);
     scenario->delay_ms = prng_between(&scenario->prng, 28, 40);
     submit(scenario, scenario->outsider, OP_GET, 1);
+    run_for(scenario, prng_between(&scenario->prng, 200, 2000));
+    scenario->stalled_until_ms = scenario->ward.now_ms + STALL_MS;
     await_answers(scenario);
     scenario->delay_ms = 0;
     if (count_forwards(scenario) != before + 1) {

@@ -1,6 +1,7 @@
 #include "node/router/forward_check.h"
 
 #include "base/mark.h"
+#include "base/min_max.h"
 #include "node/context/context.h"
 #include "node/links/peers.h"
 #include "node/links/relay.h"
@@ -345,6 +346,20 @@ static uint64_t waiting_since_ms(const struct node_context *ctx,
     return arriving_ms > delivered_ms ? arriving_ms : delivered_ms;
 }
 
+/* Building large replies delays a peer's answers. Repeating the reads would add to that work, and
+ * discard the pieces that have arrived. */
+static bool may_build_replies(const struct node_context *ctx,
+                              const struct peer *peer,
+                              uint64_t sent_ms)
+{
+    const uint64_t piece_at_ms = peer->router->reply_piece_at_ms;
+    const uint64_t timeout_ms = ctx->options.request_timeout_ms;
+    if (ctx->now_ms < peer->busy_until_ms) {
+        return ctx->now_ms < max_u64(piece_at_ms, sent_ms) + timeout_ms / 2;
+    }
+    return piece_at_ms != 0 && ctx->now_ms < piece_at_ms + timeout_ms / 4;
+}
+
 /* A peer may also hold a request for good: it is deposed without knowing it, or paused. A node
  * without a replica hears of no election that would tell it so. */
 static bool has_waited_too_long(const struct router *router,
@@ -361,6 +376,10 @@ static bool has_waited_too_long(const struct router *router,
         !is_unreachable(router->ctx, peer) &&
         op_has(request->request.op, COMMAND_MAY_HAVE_SCRIPT)) {
         return false; /* The peer may be running this script. */
+    }
+    if (!request_is_write(request) && peer != NULL &&
+        may_build_replies(router->ctx, peer, sent_ms)) {
+        return false;
     }
     const bool is_command =
         request->pipeline != NULL && (request_is_write(request) || request->order.is_queued);

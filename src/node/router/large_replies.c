@@ -181,6 +181,7 @@ static void extend_reads(struct router *router, node_id from)
 
 bool large_replies_note_progress(struct router *router, node_id from, uint64_t id, size_t size)
 {
+    links_peer(router->links, from)->router->reply_piece_at_ms = router->ctx->now_ms;
     struct node_request *request = forward_find(router, id);
     if (request == NULL) {
         return false;

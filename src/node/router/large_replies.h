@@ -20,7 +20,7 @@ bool large_reply_fits(const struct router *router,
 bool large_reply_is_needed(const struct router *router,
                            const struct remote_request *remote,
                            size_t size);
-/* Queues such a reply, which the caller appends to the result. NULL: the queue is full. A read is
+/* Queues such a reply, which the caller appends to the result. NULL: it cannot be queued. A read is
  * then deferred, and the reply to a write is lost. */
 struct buf *large_reply_begin(struct router *router,
                               const struct remote_request *remote,

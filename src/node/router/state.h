@@ -32,6 +32,7 @@ struct peer_path {
 };
 
 struct router_peer {
+    uint64_t reply_piece_at_ms; /* When a piece of a large reply last arrived; 0 = never. */
     struct forwards_taken forwards;
     /* Unordered ones to group 0, which may overtake more than a window of the others. */
     struct forwards_taken map_forwards;
