@@ -132,7 +132,8 @@ def restores():
         server.start_all()
         equal(settings(server), {"default": "shortest"})
         for name in ("old-tool", "unfinalized"):
-            quorate(server, "restore", backups / name, "--as", name)
+            output = quorate(server, "restore", backups / name, "--as", name)
+            equal("`legacy` is assumed" in output, name == "old-tool", output)
             expect_setting(server, name, "legacy")
             quorate(server, "keyspace", "drop", name, "--force")
         quorate(server, "restore", backups / "finalized")

@@ -50,9 +50,9 @@ static json_t *make_keyspace(const struct backup *backup, const json_t *keyspace
     }
     (void)json_object_set_new(json, "splits", make_splits(backup->map, keyspace));
     (void)json_object_set_new(json, "reshard", json_null());
-    if (script_numbers_are_legacy(backup->map, keyspace)) {
-        (void)json_object_set_new(json, "script_numbers", json_string("legacy"));
-    }
+    const bool is_legacy = script_numbers_are_legacy(backup->map, keyspace);
+    (void)json_object_set_new(json, "script_numbers",
+                              json_string(is_legacy ? "legacy" : "shortest"));
     (void)json_object_set_new(json, "data", data);
     return json;
 }

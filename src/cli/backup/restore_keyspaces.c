@@ -398,6 +398,16 @@ static void copy_script_numbers(const struct restore *restore, json_t *to, const
     const char *setting = is_legacy ? "legacy" : "shortest";
     if (cluster_number(restore->cluster, "cluster_version") >= 5) {
         (void)json_object_set_new(to, "script_numbers", json_string(setting));
+        /* An archive has no `program`, and its cluster had at least version 4. */
+        if (json_object_get(from, "script_numbers") == NULL &&
+            json_object_get(restore->manifest, "program") != NULL &&
+            from == json_array_get(json_object_get(restore->manifest, "keyspaces"), 0)) {
+            cluster_complain(
+                &restore->request->client,
+                "the backup does not record how scripts wrote numbers, so `%s` is assumed. If its "
+                "cluster was %s version 4, run `quorate keyspace alter NAME --script-numbers %s`",
+                setting, is_legacy ? "at" : "below", is_legacy ? "shortest" : "legacy");
+        }
     } else if (is_legacy != script_numbers_are_legacy(restore->cluster, NULL)) {
         cluster_complain(&restore->request->client,
                          "warning: this cluster gives the fractions of scripts another text than "
