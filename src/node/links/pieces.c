@@ -353,7 +353,7 @@ bool pieces_receive(struct links *links,
     if (!is_next || is_declined || lane->arrived < size) {
         return false;
     }
-    Q_MARK(LEADERLESS_REASSEMBLED);
+    Q_MARK_IF(LEADERLESS_REASSEMBLED, path.is_leaderless);
     *out_message = lane->incoming;
     lane->incoming = (struct buf){0};
     return true;
