@@ -44,7 +44,8 @@ int login_finish(struct session *session, struct bytes name);
 #define LOGIN_BUSY_TEXT "a login from this address has just failed; this one was not looked at"
 /* Forgets the attempt, if there is one. */
 void login_cancel(struct session *session);
-/* Call it when that user has changed or is deleted. */
+/* Call it when that user has changed or is deleted, so that its mistyped passwords do not stay in
+ * memory. */
 void login_forget_wrong_passwords(struct directory *directory, const char *user);
 
 #endif

@@ -7,6 +7,8 @@
 #include <inttypes.h>
 
 #define METRIC "quorate_subscribers_dropped_total"
+/* One gap drops all subscribers of a node, so each reason is logged only so often. */
+#define LOG_EVERY_MS 1000
 
 static const char *const REASON_NAMES[DROP_REASON_COUNT] = {
     [DROP_MISSED_MESSAGES] = "missed_messages",
@@ -32,9 +34,13 @@ void resp_drop(struct resp_session *resp, enum drop_reason reason, const char *c
     drops->has_new = true;
     drops->counts[reason]++;
     resp->drop.reason = reason;
-    resp->drop.close_by_ms = front->env->monotonic_ms(front->env->context) + DROP_GRACE_MS;
-    log_event(LOG_WARN, "subscriber_dropped", "client=\"%s\" reason=%s cause=\"%s\"",
-              resp->session->peer, REASON_NAMES[reason], cause);
+    const uint64_t now_ms = front->env->monotonic_ms(front->env->context);
+    resp->drop.close_by_ms = now_ms + DROP_GRACE_MS;
+    if (now_ms >= drops->next_log_ms[reason]) {
+        drops->next_log_ms[reason] = now_ms + LOG_EVERY_MS;
+        log_event(LOG_WARN, "subscriber_dropped", "client=\"%s\" reason=%s cause=\"%s\"",
+                  resp->session->peer, REASON_NAMES[reason], cause);
+    }
     reply_queue_close(resp);
 }
 

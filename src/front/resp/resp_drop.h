@@ -40,6 +40,7 @@ struct drops {
     struct list closing; /* Dropped connections that wait for replies, oldest first. */
     bool has_new;        /* Some may still have a blocked command. */
     uint64_t counts[DROP_REASON_COUNT];
+    uint64_t next_log_ms[DROP_REASON_COUNT];
 };
 
 /* Logs and counts the drop; a repeat does nothing. Safe within the node's callbacks, because
