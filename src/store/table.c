@@ -241,6 +241,8 @@ static bool may_seal(const struct table *table)
 static void seal(struct table *table)
 {
     Q_CHECK(may_seal(table));
+    /* The flush will delete rows below that older snapshots still see, so they use no more gaps. */
+    table->scans.gaps_below.version++;
     table->sealed_count++;
     memmove(&table->layers[1], &table->layers[0], table->sealed_count * sizeof(struct memtable *));
     table->layers[0] = memtable_new(&table->cache, table->layers[1]);

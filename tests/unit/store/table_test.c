@@ -301,6 +301,33 @@ TEST(deleted_rows_in_rocksdb_are_crossed_once_although_new_keys_come_before_them
     temporary_directory_remove(&real.directory);
 }
 
+TEST(a_gap_that_is_found_during_a_flush_hides_no_row_of_an_older_snapshot)
+{
+    struct real real;
+    temporary_directory_make(&real.directory);
+    real_open(&real);
+    REQUIRE(put(real.table, 1, 1) == Q_OK && real.table->ops->flush(real.table, true) == Q_OK);
+    struct bench bench = {0};
+    struct engine *table =
+        table_new(real.rocks, &(struct table_options){.memory_max = MEMORY,
+                                                      .gap_rows_min = 1,
+                                                      .flusher = {&bench, start, finish}});
+    struct engine_snapshot *snapshot = table->ops->snapshot_new(table);
+    delete_key(table, 1);
+    /* The flusher's job has run, and the table has not seen its end. */
+    REQUIRE(table->ops->flush(table, false) == Q_OK);
+    REQUIRE(bench.job != NULL && bench.job(bench.argument) == Q_OK);
+    EXPECT(first_value(table, 0) == 0);
+    struct engine_iterator *old =
+        table->ops->iterator_new(table, snapshot, bytes_of_text("0"), bytes_of_text("z"));
+    EXPECT(table->ops->iterator_next(old));
+    table->ops->iterator_free(old);
+    table->ops->snapshot_free(table, snapshot);
+    table->ops->close(table);
+    real_close(&real);
+    temporary_directory_remove(&real.directory);
+}
+
 TEST(no_gap_hides_rows_that_are_given_to_the_engine_below)
 {
     struct bench bench;
@@ -566,6 +593,7 @@ TEST_MAIN(CASE(several_writes_after_a_check_for_a_stall_do_not_wait_for_the_flus
           CASE(they_are_so_over_rocksdb_with_a_thread_that_flushes_and_over_restarts),
           CASE(draining_a_queue_steps_over_each_deleted_row_once),
           CASE(deleted_rows_in_rocksdb_are_crossed_once_although_new_keys_come_before_them),
+          CASE(a_gap_that_is_found_during_a_flush_hides_no_row_of_an_older_snapshot),
           CASE(no_gap_hides_rows_that_are_given_to_the_engine_below),
           CASE(a_flush_does_not_write_over_the_file_that_a_crash_left_with_two_names),
           CASE(what_is_below_is_a_prefix_of_the_writes_and_memory_stays_bounded),
