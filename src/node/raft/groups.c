@@ -102,6 +102,7 @@ void groups_free(struct groups *groups)
     notifications_free(groups->change_memory.notifications);
     heap_free(groups->replicas);
     heap_free(groups->routes);
+    heap_free(groups->trace);
     heap_free(groups);
 }
 

@@ -61,6 +61,7 @@ struct groups {
     struct log_sender *log_sender;       /* Owned. */
     uint64_t read_ahead_count;           /* The last id of read_ahead.h. */
     struct archive_holds *archive_holds; /* Owned. */
+    struct raft_trace *trace;            /* Owned; NULL unless the lab records a group (trace.h). */
     struct log_tails log_tails;
     struct memory_limits memory_limits;
     struct long_entry *long_entry; /* Owned; NULL until an entry needs it. */

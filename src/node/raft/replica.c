@@ -15,6 +15,7 @@
 #include "node/raft/private.h"
 #include "node/raft/raft_channel.h"
 #include "node/raft/resume_driver.h"
+#include "node/raft/trace.h"
 
 #define RING_FIRST         16 /* Most groups of a node have little to do; a power of two. */
 #define EFFECTS_MAX        64
@@ -301,7 +302,13 @@ static bool receive_in(struct replica *replica,
         message.hint_index = log_sender_hint(replica, &message);
     }
     replica_make_room(replica, message.entry_count);
+    if (replica->groups->trace != NULL) {
+        raft_trace_before(replica);
+    }
     raft_receive(&replica->raft, groups->ctx->now_ms, &message, entries);
+    if (replica->groups->trace != NULL) {
+        raft_trace_received(replica, &message);
+    }
     replica_touch(replica);
     if (message.kind == RAFT_MSG_APPEND_REPLY) {
         linger_note_reply(replica, from);
@@ -513,6 +520,9 @@ static void do_effect(struct replica *replica, const struct raft_effect *effect)
 static void do_effects(struct replica *replica, const struct raft_effect *effects, size_t count)
 {
     replica_sync_payloads(replica);
+    if (replica->groups->trace != NULL) {
+        raft_trace_effects(replica, effects, count);
+    }
     for (size_t i = 0; i < count && replica->ctx->failure == Q_OK; i++) {
         do_effect(replica, &effects[i]);
     }
@@ -575,7 +585,13 @@ void replica_log_done(struct replica *replica)
         const uint64_t number = replica->saves[replica->save_first].number;
         replica->save_first = (replica->save_first + 1) % RAFT_SAVES_MAX;
         replica->save_count--;
+        if (replica->groups->trace != NULL) {
+            raft_trace_before(replica);
+        }
         raft_persisted(&replica->raft, groups->ctx->now_ms, number);
+        if (replica->groups->trace != NULL) {
+            raft_trace_saved(replica);
+        }
         replica->state_durable = true; /* The first save of all has the term. */
         replica_touch(replica);
     }
@@ -625,7 +641,13 @@ void replica_tick(struct replica *replica)
     /* While a snapshot is being installed this replica must not campaign. */
     if (replica_is_running(replica)) {
         raft_expect_saves_at(&replica->raft, replica->ctx->log_due_ms);
+        if (replica->groups->trace != NULL) {
+            raft_trace_before(replica);
+        }
         raft_tick(&replica->raft, replica->ctx->now_ms);
+        if (replica->groups->trace != NULL) {
+            raft_trace_ticked(replica);
+        }
     }
 }
 
