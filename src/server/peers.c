@@ -205,10 +205,10 @@ static struct peer_link *dial(struct server *server, const struct node_link *wan
     return peer_link_new(server->loop, &options);
 }
 
-static bool is_isolated(const struct server *server, const struct address *peer)
+static size_t place_in_lab(const struct server *server, const struct address *peer)
 {
-    return lab_board_isolates(server->lab, server->partition, peer, server->config.cell_count,
-                              server->config.cell_port_step);
+    return lab_board_place(server->lab, peer, server->config.cell_count,
+                           server->config.cell_port_step);
 }
 
 /* Both sides close their links, so nothing crosses a partition of the lab in either direction. */
@@ -216,7 +216,8 @@ static bool is_cut(const struct server *server, const struct node_link *wanted)
 {
     struct address address;
     return server->partition != 0 && address_parse(wanted->address, &address) &&
-           is_isolated(server, &address) != is_isolated(server, &server->config.peer);
+           lab_separates(server->partition, place_in_lab(server, &address),
+                         place_in_lab(server, &server->config.peer));
 }
 
 /* Takes a link that is still wanted over into `out`, or dials a new one. */
@@ -256,7 +257,7 @@ static void tell_connected(struct server *server)
 void server_follow_peers(struct server *server)
 {
     const uint64_t version = links_peers_version(server->node->links);
-    const uint32_t partition = lab_board_partition(server->lab);
+    const uint64_t partition = lab_board_partition(server->lab);
     if (server->peer_input == NULL ||
         (version == server->peers_version && partition == server->partition)) {
         return;

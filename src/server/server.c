@@ -7,6 +7,7 @@
 #include "base/os/log.h"
 #include "cli/admin/doctor.h"
 #include "compat/common/node/rescue_alone.h"
+#include "compat/common/server/console_profiles.h"
 #include "core/cluster/processes.h"
 #include "db/machine/meter.h"
 #include "front/acl/directory.h"
@@ -20,6 +21,7 @@
 #include "node/control/membership/joining.h"
 #include "node/control/rebalance/slow_disk.h"
 #include "node/raft/gathering.h"
+#include "node/raft/trace.h"
 #include "server/allocator.h"
 #include "server/config/cell_config.h"
 #include "server/console_files.h"
@@ -132,6 +134,9 @@ static void turn(void *context)
     rocks_note_work(server->rocks, table.hits + table.misses, table.written);
     histogram_add(&server->metrics.turns, clock_monotonic_us() - began_us);
     server_follow_peers(server);
+    if (server->lab != NULL && server->lab->is_recording) {
+        raft_trace_select(server->node->groups, server->lab->recorded_group, clock_monotonic_us);
+    }
     const char *reason = NULL;
     const int health = node_health(server->node->ctx, &reason);
     if (health == Q_EGONE && server->place.cell > 0) {
@@ -228,9 +233,12 @@ static void fill_front(struct server *server)
     front->metrics = &server->metrics;
     server->lab = lab_board_open();
     front->console = (struct front_console){.files = console_files, .doctor = doctor_examine};
+    front->console.options = &server->config.node;
+    front->console.profile = console_profiles_find(server->config.profile);
     if (server->lab != NULL) {
         front->console.lab_port = server->lab->port;
         front->console.lab_token = server->lab->token;
+        front->console.lab_peers = server->lab->peers;
     }
     front->data_directory = server->config.data_directory;
     const struct node_options *options = &server->config.node;

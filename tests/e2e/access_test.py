@@ -234,12 +234,13 @@ OPEN_ROUTES = {"/livez", "/readyz", "/health", "/healthz", "/version", "/openapi
 INFO_ROUTES = {"/status", "/metrics", "/v1/cluster", "/v1/cluster/events", "/v1/cluster/upgrade",
                "/v1/cluster/doctor", "/v1/cluster/history", "/v1/cluster/lag",
                "/v1/cluster/shards/{shard}", "/v1/cluster/top-keys",
+               "/v1/cluster/shards/{shard}/trace", "/v1/cluster/profile/locate",
                "/v1/cluster/nodes/{node}/may-stop", "/v1/cluster/archives"}
 KEYSPACE_INFO_ROUTES = {"/v1/cluster/keyspaces/{name}/placement",
                         "/v1/cluster/keyspaces/{name}/locate"}
 COMMANDS_ROUTE = "/v1/cluster/keyspaces/{name}/commands"
 KEY_ROUTES = {"/v1/{keyspace}", "/v1/{keyspace}/{key}", "/v1/cluster/keyspaces/{name}/changes",
-              COMMANDS_ROUTE}
+              "/v1/cluster/keyspaces/{name}/copy", COMMANDS_ROUTE}
 BACKUP_ROUTES = {"/v1/cluster/shards/{shard}/cut", "/v1/cluster/cuts/{cut}",
                  "/v1/cluster/cuts/{cut}/records", "/v1/cluster/cuts/{cut}/slots",
                  "/v1/cluster/cuts/{cut}/digests",
@@ -293,6 +294,7 @@ def routes():
         for method, template in operations:
             path = re.sub(r"{(\w+)}", lambda match: str(words.get(match[1], 99)), template)
             path += "?wait=0" if template.endswith("/changes") else ""
+            path += "?for=99" if template.endswith("/copy") else ""
             body = BODIES.get(template, b"{}") if method not in ("GET", "DELETE") else None
             allowed = users_of_route(method, template, keyspace)
             for user in sorted([None, *USERS], key=lambda each: each in allowed):

@@ -322,6 +322,8 @@ def no_lab():
             status, _, body = http_get(server.http(1), path, method)
             expect(status in (404, 415), body)
         expect(not json.loads(http_get(server.http(1), "/v1/cluster/session")[2])["lab"])
+        equal(json.loads(http_get(server.http(1), "/v1/cluster/shards/1/trace")[2]),
+              {"recording": False, "events": [], "entries": []})
 
 
 if __name__ == "__main__":

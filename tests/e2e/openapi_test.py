@@ -249,10 +249,10 @@ def archives():
 @case("what the console reads, and commands of any type")
 def console():
     for name in ("session", "doctor", "slowlog", "top-keys",
-                 "history", "lag", "shards/0", "shards/1"):
+                 "history", "lag", "shards/0", "shards/1", "shards/1/trace"):
         ask(200, "GET", f"/v1/cluster/{name}")
         ask(400, "GET", f"/v1/cluster/{name}?ttl=1")
-    for name in ("lab", "shards/99", "shards/x"):
+    for name in ("lab", "shards/99", "shards/x", "shards/99/trace", "profile/locate"):
         ask(404, "GET", f"/v1/cluster/{name}")
     ask(400, "GET", "/v1/cluster/lab?ttl=1")
     here, nowhere = "/v1/cluster/keyspaces/default", "/v1/cluster/keyspaces/nothing"
@@ -261,6 +261,12 @@ def console():
         ask(404, "GET", f"{nowhere}/{name}")
     ask(400, "GET", f"{here}/placement?ttl=1")
     ask(400, "GET", f"{here}/locate")
+    ask(400, "GET", f"{here}/copy?for=k")
+    ask(404, "GET", f"{nowhere}/copy?for=k")
+    ask(200, "POST", "/v1/cluster/keyspaces", JSON,
+        json.dumps({"name": "copies", "engine": "leaderless", "shards": 1}))
+    ask(200, "GET", "/v1/cluster/keyspaces/copies/copy?for=k")
+    ask(200, "DELETE", "/v1/cluster/keyspaces/copies?force=true")
     for status, body in ((200, b'{"prefixes": ["a"]}'), (400, b"{}"), (409, b'{"splits": ["m"]}'),
                          (413, b" " * 70000)):
         ask(status, "POST", f"{here}/forecast", JSON, body)
@@ -391,6 +397,7 @@ def users():
                         "/version", "/openapi.json"):
             ask(200, "GET", here)
             continue
+        here += "?for=k" if template.endswith("/copy") else ""
         headers = basic(b"guest") | (BYTES if "{key}" in template else {})
         for method in set(item) - {"parameters"}:
             ask(401, method.upper(), here)

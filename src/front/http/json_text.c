@@ -1,5 +1,6 @@
 #include "front/http/json_text.h"
 
+#include "base/base64.h"
 #include "base/utf8.h"
 
 #include <stdio.h>
@@ -159,5 +160,18 @@ json_t *json_text_of(struct bytes text)
                        ? json_stringn((const char *)buf_bytes(&sound).data, buf_size(&sound))
                        : json_string("");
     buf_deinit(&sound);
+    return json;
+}
+
+json_t *json_text_or_base64(struct bytes bytes)
+{
+    if (json_text_is_sound(bytes)) {
+        return json_text_of(bytes);
+    }
+    struct buf text = {0};
+    base64_encode(bytes, buf_reserve(&text, base64_size(bytes.size)));
+    buf_added(&text, base64_size(bytes.size));
+    json_t *json = json_pack("{s:o}", "base64", json_text_of(buf_bytes(&text)));
+    buf_deinit(&text);
     return json;
 }

@@ -37,4 +37,7 @@ bool json_text_print_stored(struct buf *out, struct bytes stored);
 /* What json_text_print prints, as a string of jansson's, which the caller owns. */
 json_t *json_text_of(struct bytes text);
 
+/* Returns UTF-8 as a string, and other bytes as {"base64": ...}. The caller owns the result. */
+json_t *json_text_or_base64(struct bytes bytes);
+
 #endif

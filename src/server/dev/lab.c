@@ -11,6 +11,10 @@
 #include <signal.h>
 #include <stdio.h>
 
+#define LAB_FAULTS_MAX  64
+#define RECORD_PATH     "/v1/lab/record/"
+#define RAFT_KEYS_GROUP 1
+
 struct lab {
     struct http_dialect dialect; /* First, so that a session's dialect is its struct lab. */
     struct env env;              /* A clock. */
@@ -19,6 +23,7 @@ struct lab {
     struct listener *listener;
     struct lab_board *board;
     struct dev_layout *layout; /* Borrowed. */
+    json_t *faults;            /* Owned: the latest actions, for replays. */
 };
 
 /* --- Faults --- */
@@ -30,9 +35,9 @@ static void send_signal(const struct dev_child *child, int number)
     }
 }
 
-static uint32_t bit_of(const struct dev_child *child)
+static uint64_t bit_of(const struct dev_child *child)
 {
-    return UINT32_C(1) << (child->number - 1);
+    return UINT64_C(1) << (child->number - 1);
 }
 
 static void kill_node(const struct lab *lab, struct dev_child *child)
@@ -90,12 +95,107 @@ static void start_node(const struct lab *lab, struct dev_child *child)
 
 static void isolate_node(const struct lab *lab, struct dev_child *child)
 {
-    lab->board->isolated |= bit_of(child);
+    lab->board->partition |= bit_of(child);
 }
 
 static void rejoin_node(const struct lab *lab, struct dev_child *child)
 {
-    lab->board->isolated &= ~bit_of(child);
+    lab->board->partition &= ~bit_of(child);
+}
+
+static const char *state_text(const struct dev_child *child)
+{
+    switch (child->fault) {
+    case DEV_FAULT_KILLED: return "killed";
+    case DEV_FAULT_RESTARTING: return "restarting";
+    case DEV_FAULT_PAUSED: return "paused";
+    case DEV_FAULT_NONE: break;
+    }
+    return child->pid != 0 ? "running" : "exited";
+}
+
+/* Lists the pairs of nodes that cannot reach each other. */
+static json_t *make_cut_links(const struct lab *lab)
+{
+    json_t *links = json_array();
+    for (size_t a = 0; a < lab->layout->count; a++) {
+        for (size_t b = a + 1; b < lab->layout->count; b++) {
+            if (lab_separates(lab->board->partition, a, b)) {
+                (void)json_array_append_new(links, json_pack("[i,i]", (int)a + 1, (int)b + 1));
+            }
+        }
+    }
+    return links;
+}
+
+/* Takes over `nodes`. `at_us` is from before the action, so that it precedes its consequences. */
+static void note_fault(const struct lab *lab, const char *action, json_t *nodes, uint64_t at_us)
+{
+    json_t *states = json_array();
+    for (size_t i = 0; i < lab->layout->count; i++) {
+        (void)json_array_append_new(states, json_string(state_text(&lab->layout->children[i])));
+    }
+    if (json_array_size(lab->faults) == LAB_FAULTS_MAX) {
+        (void)json_array_remove(lab->faults, 0);
+    }
+    (void)json_array_append_new(lab->faults,
+                                json_pack("{s:I,s:s,s:o,s:o,s:o}", "at_us", (json_int_t)at_us,
+                                          "action", action, "nodes", nodes, "states", states,
+                                          "cut_links", make_cut_links(lab)));
+}
+
+/* Restoring a link across the partition turns the partition into single cuts. */
+static void restore_link(const struct lab *lab, size_t a, size_t b)
+{
+    const uint64_t partition = lab->board->partition & ~lab_link_bit(a, b);
+    uint64_t cuts = 0;
+    for (size_t i = 0; i < lab->layout->count; i++) {
+        for (size_t j = 0; j < i; j++) {
+            cuts |= lab_separates(partition, i, j) ? lab_link_bit(i, j) : 0;
+        }
+    }
+    lab->board->partition = lab_separates(partition, a, b) ? cuts & ~lab_link_bit(a, b) : partition;
+}
+
+static bool names_link(struct bytes path, size_t a, size_t b, const char *action)
+{
+    char wanted[80];
+    (void)snprintf(wanted, sizeof wanted, "/v1/lab/links/%zu/%zu/%s", a + 1, b + 1, action);
+    return a != b && bytes_equal(path, bytes_of_text(wanted));
+}
+
+static bool act_on_link(const struct lab *lab, struct bytes path, uint64_t at_us)
+{
+    for (size_t a = 0; a < lab->layout->count; a++) {
+        for (size_t b = 0; b < lab->layout->count; b++) {
+            const bool cuts = names_link(path, a, b, "cut");
+            if (cuts) {
+                lab->board->partition |= lab_link_bit(a, b);
+            } else if (names_link(path, a, b, "restore")) {
+                restore_link(lab, a, b);
+            } else {
+                continue;
+            }
+            note_fault(lab, cuts ? "cut" : "restore", json_pack("[i,i]", (int)a + 1, (int)b + 1),
+                       at_us);
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool choose_recording(const struct lab *lab, struct bytes path)
+{
+    const size_t start = strlen(RECORD_PATH);
+    int64_t group = 0;
+    if (!bytes_starts_with(path, RECORD_PATH) ||
+        !bytes_to_int64(bytes_of(path.data + start, path.size - start), &group) || group < 0 ||
+        group > UINT32_MAX) {
+        return false;
+    }
+    lab->board->recorded_group = (uint32_t)group;
+    lab->board->is_recording = true;
+    return true;
 }
 
 /* False: the path names no action. */
@@ -107,8 +207,10 @@ static bool act(const struct lab *lab, struct bytes path)
     } actions[] = {{"kill", kill_node},     {"restart", restart_node}, {"pause", pause_node},
                    {"resume", resume_node}, {"isolate", isolate_node}, {"rejoin", rejoin_node},
                    {"stop", stop_node},     {"start", start_node}};
+    const uint64_t at_us = clock_monotonic_us();
     if (bytes_equal(path, bytes_of_text("/v1/lab/heal"))) {
-        lab->board->isolated = 0;
+        lab->board->partition = 0;
+        note_fault(lab, "heal", json_array(), at_us);
         return true;
     }
     for (size_t i = 0; i < lab->layout->count; i++) {
@@ -118,11 +220,12 @@ static bool act(const struct lab *lab, struct bytes path)
                            lab->layout->children[i].number, actions[j].name);
             if (bytes_equal(path, bytes_of_text(wanted))) {
                 actions[j].run(lab, &lab->layout->children[i]);
+                note_fault(lab, actions[j].name, json_pack("[i]", (int)i + 1), at_us);
                 return true;
             }
         }
     }
-    return false;
+    return act_on_link(lab, path, at_us) || choose_recording(lab, path);
 }
 
 /* Adds a node if the request starts the one after the last. False: `error` says why that failed. */
@@ -140,17 +243,6 @@ static bool grow_on_request(const struct lab *lab,
 }
 
 /* --- Requests --- */
-
-static const char *state_text(const struct dev_child *child)
-{
-    switch (child->fault) {
-    case DEV_FAULT_KILLED: return "killed";
-    case DEV_FAULT_RESTARTING: return "restarting";
-    case DEV_FAULT_PAUSED: return "paused";
-    case DEV_FAULT_NONE: break;
-    }
-    return child->pid != 0 ? "running" : "exited";
-}
 
 /* Adds the outcome of the last `start`, if there was one. */
 static void describe_start(const struct dev_child *child, json_t *node)
@@ -179,10 +271,12 @@ static json_t *make_state(const struct lab *lab)
                       json_sprintf("127.0.0.1:%u", child->port + 1U), "state", state_text(child),
                       "isolated", (lab_board_partition(lab->board) & bit_of(child)) != 0, "name",
                       child->name, "address", address, "pid", (int)child->pid);
+        (void)json_object_set_new(node, "peer", json_string(child->peer));
         describe_start(child, node);
         (void)json_array_append_new(nodes, node);
     }
-    return json_pack("{s:o}", "nodes", nodes);
+    return json_pack("{s:o,s:o,s:O}", "nodes", nodes, "cut_links", make_cut_links(lab), "faults",
+                     lab->faults);
 }
 
 static bool has_token(const struct lab *lab, const struct http_request *request)
@@ -244,7 +338,8 @@ static void serve(struct http_session *http)
     if (!is_known) {
         http_answer_error(http, 404, "not_found",
                           "possible here: GET /v1/lab, POST /v1/lab/heal, POST /v1/lab/nodes/N/ "
-                          "with stop, kill, start, restart, pause, resume, isolate or rejoin",
+                          "with stop, kill, start, restart, pause, resume, isolate or rejoin, POST "
+                          "/v1/lab/links/A/B/ with cut or restore, POST /v1/lab/record/SHARD",
                           request->path);
         return;
     }
@@ -292,6 +387,8 @@ struct lab *lab_new(struct dev_layout *layout, char *error, size_t error_size)
     lab->front.env = &lab->env;
     lab->loop = loop_new(&(struct loop_owner){lab, no_turn, no_deadline});
     lab->layout = layout;
+    json_set_alloc_funcs(heap_alloc_raw, heap_free); /* Sessions set the same allocator later. */
+    lab->faults = json_array();
     const struct listener_options options = {.address = {.host = "127.0.0.1"},
                                              .limits = connection_limits_default(),
                                              .owner = clients_owner(lab, opened)};
@@ -306,6 +403,8 @@ struct lab *lab_new(struct dev_layout *layout, char *error, size_t error_size)
     for (size_t i = 0; i < NODES_MAX; i++) {
         (void)address_parse(layout->children[i].peer, &lab->board->peers[i]); /* Or it is unused. */
     }
+    lab->board->recorded_group = RAFT_KEYS_GROUP;
+    lab->board->is_recording = layout->profile->system == DEV_RAFT_KEYS;
     return lab;
 }
 
@@ -316,8 +415,9 @@ void lab_free(struct lab *lab)
     }
     for (size_t i = 0; lab->board != NULL && i < lab->layout->count; i++) {
         resume_node(lab, &lab->layout->children[i]);
-        rejoin_node(lab, &lab->layout->children[i]);
+        lab->board->partition = 0;
     }
+    json_decref(lab->faults);
     listener_close(lab->listener);
     loop_free(lab->loop);
     lab_board_close(lab->board);

@@ -63,19 +63,18 @@ void lab_board_close(struct lab_board *board)
     }
 }
 
-uint32_t lab_board_partition(const struct lab_board *board)
+uint64_t lab_board_partition(const struct lab_board *board)
 {
-    return board != NULL ? board->isolated : 0;
+    return board != NULL ? board->partition : 0;
 }
 
-bool lab_board_isolates(const struct lab_board *board,
-                        uint32_t partition,
-                        const struct address *peer,
-                        size_t cell_count,
-                        size_t cell_port_step)
+size_t lab_board_place(const struct lab_board *board,
+                       const struct address *peer,
+                       size_t cell_count,
+                       size_t cell_port_step)
 {
     size_t found = NODES_MAX;
-    for (size_t place = 0; partition != 0 && place < NODES_MAX; place++) {
+    for (size_t place = 0; place < NODES_MAX; place++) {
         for (size_t cell = 0; cell < cell_count; cell++) {
             /* The first cell has the process's own peer port (server/config/cell_config.c). */
             const size_t shift = cell == 0 ? 0 : (cell + 1) * cell_port_step;
@@ -87,5 +86,19 @@ bool lab_board_isolates(const struct lab_board *board,
             }
         }
     }
-    return found < NODES_MAX && (partition >> found & 1) != 0;
+    return found;
+}
+
+_Static_assert(NODES_MAX < 8,
+               "a partition has one byte for the sides, and one for each node's links");
+
+uint64_t lab_link_bit(size_t a, size_t b)
+{
+    return UINT64_C(1) << (a < b ? 8 * (a + 1) + b : 8 * (b + 1) + a);
+}
+
+bool lab_separates(uint64_t partition, size_t a, size_t b)
+{
+    return (partition >> a & 1) != (partition >> b & 1) ||
+           (a < NODES_MAX && b < NODES_MAX && (partition & lab_link_bit(a, b)) != 0);
 }

@@ -1,4 +1,5 @@
-/* What the lab of `quorate dev` tells its nodes: where it listens, and which of them are cut off.
+/* What the lab of `quorate dev` tells its nodes: where it listens, which links are cut, and which
+ * Raft group to record.
  *
  * DESIGN
  *
@@ -22,7 +23,10 @@ struct lab_board {
     struct address peers[NODES_MAX]; /* Each node's peer address; port 0 = no node. */
     uint16_t port;                   /* Of the lab. */
     char token[LAB_TOKEN_SIZE];
-    _Atomic uint32_t isolated; /* Bit i: node i + 1 is on the far side of the partition. */
+    /* Bit i: node i + 1 is on the far side of the partition. Higher bits: lab_link_bit. */
+    _Atomic uint64_t partition;
+    _Atomic uint32_t recorded_group;
+    _Atomic bool is_recording;
 };
 
 /* For the supervisor: a board with a new token, which the processes that it starts will inherit.
@@ -34,13 +38,16 @@ struct lab_board *lab_board_open(void);
 void lab_board_close(struct lab_board *board);
 
 /* The partition as it is now; 0 = there is none, or `board` is NULL. */
-uint32_t lab_board_partition(const struct lab_board *board);
-/* Whether the process that has this peer address, in any cell, is on the far side of `partition`.
- * A node that was added by hand is on the near side. */
-bool lab_board_isolates(const struct lab_board *board,
-                        uint32_t partition,
-                        const struct address *peer,
-                        size_t cell_count,
-                        size_t cell_port_step);
+uint64_t lab_board_partition(const struct lab_board *board);
+/* Returns the place of the process that has this peer address in any cell, or NODES_MAX for a node
+ * that was added by hand. */
+size_t lab_board_place(const struct lab_board *board,
+                       const struct address *peer,
+                       size_t cell_count,
+                       size_t cell_port_step);
+/* Returns the bit of a partition that cuts the link between two places below NODES_MAX. */
+uint64_t lab_link_bit(size_t a, size_t b);
+/* Whether the partition separates two places. The place NODES_MAX is on the near side. */
+bool lab_separates(uint64_t partition, size_t a, size_t b);
 
 #endif

@@ -6,6 +6,7 @@
 #include "node/leaderless/replica_status.h"
 #include "node/raft/disk_space.h"
 #include "node/raft/replica_view.h"
+#include "node/raft/trace.h"
 #include "node/router/diagnosis.h"
 #include "node/router/watching.h"
 
@@ -50,6 +51,13 @@ bool node_replica_view(const struct groups *groups, group_id group, struct repli
     (void)group;
     (void)out_view;
     return false;
+}
+
+const struct raft_trace *raft_trace_of(const struct groups *groups, group_id group)
+{
+    (void)groups;
+    (void)group;
+    return NULL;
 }
 
 const struct placement *node_placement_view(const struct node_context *ctx, keyspace_id keyspace)

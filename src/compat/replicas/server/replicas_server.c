@@ -6,6 +6,7 @@
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "cli/credentials.h"
+#include "compat/common/server/console_profiles.h"
 #include "front/http/http_session.h"
 #include "server/data_directory.h"
 #include "server/notify.h"
@@ -310,6 +311,7 @@ int replicas_serve(const struct replicas_config *config, char *error, size_t err
     const uint32_t port = config->listen.port;
     const bool has_room_above = port + NODE_PORTS_AWAY + NODE_PORTS <= UINT16_MAX;
     const uint32_t base = has_room_above ? port + NODE_PORTS_AWAY : port - NODE_PORTS_AWAY;
+    console_profiles_mark_managed((uint16_t)base);
     (void)snprintf(replicas->directory, sizeof replicas->directory, "%s", config->directory);
     replicas->launch =
         (struct dev_launch){.flags = config->flags, .flag_count = config->flag_count};

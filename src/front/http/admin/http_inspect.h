@@ -27,5 +27,16 @@ json_t *http_inspect_key(const struct session *session, keyspace_id keyspace, st
 
 /* http_forecast.c: POST /v1/cluster/keyspaces/NAME/forecast. */
 void http_inspect_forecast(struct http_session *http, const struct http_words *words);
+/* GET /v1/cluster/profile/locate */
+void http_inspect_locate_in_profile(struct http_session *http, const struct http_words *words);
+/* GET /v1/cluster/keyspaces/{name}/copy */
+void http_inspect_copy(struct http_session *http, const struct http_words *words);
+/* GET /v1/cluster/shards/{shard}/trace */
+void http_inspect_trace(struct http_session *http, const struct http_words *words);
+
+/* Reads the id of a shard or of the cluster map's group. False: the request has been answered. */
+bool http_inspect_find_group(struct http_session *http, struct bytes text, group_id *out_group);
+/* Appends the key that ?for names. False: the request has been answered. */
+bool http_inspect_read_key(struct http_session *http, struct buf *out_key);
 
 #endif

@@ -2,6 +2,7 @@
  * those of a ring have more digits than a double. */
 #include "front/http/admin/http_cluster.h"
 #include "front/http/admin/http_inspect.h"
+#include "front/http/console/console_profile.h"
 #include "front/http/http_answer.h"
 #include "front/http/json_text.h"
 #include "front/http/keys/http_options.h"
@@ -65,25 +66,58 @@ static json_t *make_location(const struct node *node,
             ? json_sprintf("%llu",
                            (unsigned long long)node_point_of_key(node->ctx, keyspace->id, key))
             : json_null();
-    return json_pack("{s:o,s:o,s:o,s:o}", "shard", http_json_of_count(group), "point", point,
+    return json_pack("{s:o,s:o,s:o,s:o,s:o}", "shard", http_json_of_count(group), "point", point,
                      "leader", leader != NODE_NONE ? http_json_of_count(leader) : json_null(),
-                     "replicas", replicas);
+                     "replicas", replicas, "key", json_text_or_base64(key));
+}
+
+bool http_inspect_read_key(struct http_session *http, struct buf *out_key)
+{
+    struct bytes sent = {0};
+    if (http_query_find(http->request.query, "for", &sent) &&
+        http_query_text(http, "for", out_key)) {
+        return true;
+    }
+    http_answer_error(http, 400, "bad_parameter", "?for must name a key, percent-encoded",
+                      bytes_of_text("for"));
+    return false;
+}
+
+/* `profile` encodes the key; NULL = it is the stored one. */
+static void locate(struct http_session *http,
+                   struct bytes name,
+                   const struct console_profile *profile)
+{
+    const struct cluster_keyspace *keyspace = find_keyspace(http, name);
+    struct buf key = {0};
+    struct buf encoded = {0};
+    if (keyspace != NULL && http_inspect_read_key(http, &key)) {
+        const bool encodes = profile != NULL && profile->encode_key != NULL;
+        const char *problem = encodes ? profile->encode_key(buf_bytes(&key), &encoded) : NULL;
+        if (problem != NULL) {
+            http_answer_error(http, 400, "bad_parameter", problem, buf_bytes(&key));
+        } else {
+            http_answer_json(http, 200,
+                             make_location(http->session->front->node, keyspace,
+                                           buf_bytes(encodes ? &encoded : &key)));
+        }
+    }
+    buf_deinit(&encoded);
+    buf_deinit(&key);
 }
 
 void http_inspect_locate(struct http_session *http, const struct http_words *words)
 {
-    const struct cluster_keyspace *keyspace = find_keyspace(http, words->at[0]);
-    if (keyspace == NULL) {
+    locate(http, words->at[0], NULL);
+}
+
+void http_inspect_locate_in_profile(struct http_session *http, const struct http_words *words)
+{
+    (void)words;
+    const struct console_profile *profile = http->session->front->console.profile;
+    if (profile == NULL) {
+        http_answer_error(http, 404, "not_found", "this node has no profile", http->request.path);
         return;
     }
-    struct bytes sent = {0};
-    struct buf key = {0};
-    if (http_query_find(http->request.query, "for", &sent) && http_query_text(http, "for", &key)) {
-        http_answer_json(http, 200,
-                         make_location(http->session->front->node, keyspace, buf_bytes(&key)));
-    } else {
-        http_answer_error(http, 400, "bad_parameter", "?for must name a key, percent-encoded",
-                          bytes_of_text("for"));
-    }
-    buf_deinit(&key);
+    locate(http, bytes_of_text(profile->keyspace), profile);
 }

@@ -1,6 +1,7 @@
 /* This node's replica of one shard, and the replicas that lag behind this node. */
 #include "front/http/admin/http_cluster.h"
 #include "front/http/admin/http_inspect.h"
+#include "front/http/console/log_entry.h"
 #include "front/http/http_answer.h"
 #include "node/leaderless/replica_status.h"
 #include "node/raft/replica_view.h"
@@ -21,29 +22,16 @@ static void set_node(json_t *json, const char *name, node_id node)
 
 /* --- Raft --- */
 
-static const char *kind_text(enum raft_entry_kind kind)
-{
-    switch (kind) {
-    case RAFT_ENTRY_NOOP: return "no-op";
-    case RAFT_ENTRY_COMMAND: return "command";
-    case RAFT_ENTRY_CONFIG:
-    case RAFT_ENTRY_LEAVE: break;
-    }
-    return "configuration";
-}
-
-static json_t *make_log_tail(const struct raft_log *log)
+static json_t *make_log_tail(const struct session *session,
+                             group_id group,
+                             const struct raft_log *log)
 {
     json_t *entries = json_array();
     const uint64_t held = log->last_index - log->start_index;
     const uint64_t count = held < LOG_TAIL_COUNT ? held : LOG_TAIL_COUNT;
     for (raft_index index = log->last_index - count + 1; index <= log->last_index; index++) {
-        const struct raft_entry *entry = raft_log_at(log, index);
-        json_t *json = json_pack("{s:s}", "kind", kind_text(entry->kind));
-        set_count(json, "index", index);
-        set_count(json, "term", entry->term);
-        set_count(json, "bytes", entry->payload.size);
-        (void)json_array_append_new(entries, json);
+        const struct entry_view entry = entry_view_at(log, index);
+        (void)json_array_append_new(entries, log_entry_json(session, group, &entry));
     }
     return entries;
 }
@@ -80,10 +68,10 @@ static json_t *make_history(const struct replica_view *view)
     return history;
 }
 
-static json_t *make_raft(const struct groups *groups, group_id group)
+static json_t *make_raft(const struct session *session, group_id group)
 {
     struct replica_view view;
-    if (!node_replica_view(groups, group, &view)) {
+    if (!node_replica_view(session->front->node->groups, group, &view)) {
         return json_null();
     }
     const struct raft *raft = view.raft;
@@ -96,7 +84,7 @@ static json_t *make_raft(const struct groups *groups, group_id group)
     set_count(json, "last", raft->log.last_index);
     set_count(json, "commit", raft->commit_index);
     set_count(json, "applied", raft->applied_index);
-    (void)json_object_set_new(json, "log", make_log_tail(&raft->log));
+    (void)json_object_set_new(json, "log", make_log_tail(session, group, &raft->log));
     (void)json_object_set_new(json, "followers", make_followers(raft));
     (void)json_object_set_new(json, "history", make_history(&view));
     return json;
@@ -137,25 +125,35 @@ static json_t *make_copy(const struct leaderless_shards *leaderless, group_id gr
     return json_null();
 }
 
-void http_inspect_shard(struct http_session *http, const struct http_words *words)
+bool http_inspect_find_group(struct http_session *http, struct bytes text, group_id *out_group)
 {
     if (!http_cluster_is_known(http)) {
-        return;
+        return false;
     }
-    const struct node *node = http->session->front->node;
+    const struct cluster_map *map = node_map(http->session->front->node->ctx);
     int64_t id = 0;
-    if (!bytes_to_int64(words->at[0], &id) || id < 0 || id > UINT32_MAX ||
-        (id != CLUSTER_GROUP_ROOT &&
-         cluster_map_shard(node_map(node->ctx), (group_id)id) == NULL)) {
+    if (!bytes_to_int64(text, &id) || id < 0 || id > UINT32_MAX ||
+        (id != CLUSTER_GROUP_ROOT && cluster_map_shard(map, (group_id)id) == NULL)) {
         http_answer_error(http, 404, "not_found", "there is no such shard: /status lists them",
-                          words->at[0]);
+                          text);
+        return false;
+    }
+    *out_group = (group_id)id;
+    return true;
+}
+
+void http_inspect_shard(struct http_session *http, const struct http_words *words)
+{
+    const struct node *node = http->session->front->node;
+    group_id id = 0;
+    if (!http_inspect_find_group(http, words->at[0], &id)) {
         return;
     }
     json_t *json = json_object();
-    set_count(json, "shard", (uint64_t)id);
+    set_count(json, "shard", id);
     set_node(json, "node", node_self(node->ctx));
-    (void)json_object_set_new(json, "raft", make_raft(node->groups, (group_id)id));
-    (void)json_object_set_new(json, "leaderless", make_copy(node->leaderless, (group_id)id));
+    (void)json_object_set_new(json, "raft", make_raft(http->session, id));
+    (void)json_object_set_new(json, "leaderless", make_copy(node->leaderless, id));
     http_answer_json(http, 200, json);
 }
 

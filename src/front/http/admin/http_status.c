@@ -2,6 +2,7 @@
 #include "front/http/admin/http_cluster.h"
 #include "front/http/admin/http_split_brain.h"
 #include "front/http/admin/http_upgrade.h"
+#include "front/http/console/console_profile.h"
 #include "front/http/http_answer.h"
 #include "front/refills.h"
 #include "node/control/health/availability.h"
@@ -577,6 +578,7 @@ void http_status_print(struct buf *out, const struct front *front)
     (void)json_object_set_new(root, "broken_links", make_broken_links(front->node->control));
     (void)json_object_set_new(root, "keyspaces", make_keyspaces(&overview));
     (void)json_object_set_new(root, "shards", shards);
+    console_profile_add_status(root, front);
     (void)json_object_set_new(root, "map_version", http_json_of_count(version));
     (void)json_object_set_new(root, "map_group", map_group);
     (void)json_object_set_new(root, "may_fail", json_integer(overview.tolerance.may_fail));

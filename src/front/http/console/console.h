@@ -6,7 +6,10 @@
 #include <stddef.h>
 #include <stdint.h>
 
+struct address;
+struct console_profile;
 struct json_t;
+struct node_options;
 
 struct console_file {
     const char *path;
@@ -24,7 +27,10 @@ struct front_console {
     struct json_t *(*doctor)(struct json_t *status, const char *metrics, bool is_open);
     /* The lab of `quorate dev`, on 127.0.0.1; 0 under a plain `quorate serve`. */
     uint16_t lab_port;
-    const char *lab_token; /* Borrowed. */
+    const char *lab_token;           /* Borrowed. */
+    const struct address *lab_peers; /* Borrowed: the peer addresses of its NODES_MAX processes. */
+    const struct console_profile *profile; /* Static; NULL = none. */
+    const struct node_options *options;    /* Borrowed. */
 };
 
 #endif

@@ -3,6 +3,7 @@
 #include "db/command.h"
 #include "front/acl/directory.h"
 #include "front/acl/selectors.h"
+#include "front/http/console/console_profile.h"
 #include "front/http/http_answer.h"
 #include "front/http/http_origin.h"
 #include "node/router/keyspaces.h"
@@ -125,10 +126,11 @@ static json_t *make_keyspaces(const struct http_session *http)
         if (!keyspace->is_provisional && session_has_keyspace(http->session, keyspace)) {
             (void)json_array_append_new(
                 keyspaces,
-                json_pack("{s:o,s:s,s:b,s:o}", "name",
+                json_pack("{s:o,s:s,s:s,s:b,s:o}", "name",
                           http_json_of_bytes(cluster_name_bytes(&keyspace->name)), "engine",
-                          cluster_engine_text(keyspace->engine), "siblings",
-                          keyspace->keeps_siblings, "number",
+                          cluster_engine_text(keyspace->engine), "floor",
+                          cluster_level_text(keyspace->floor), "siblings", keyspace->keeps_siblings,
+                          "number",
                           keyspace->number != CLUSTER_NUMBER_NONE ? json_integer(keyspace->number)
                                                                   : json_null()));
         }
@@ -155,6 +157,7 @@ void http_console_session(struct http_session *http, const struct http_words *wo
     (void)json_object_set_new(json, "keys", http_json_of_bytes(bytes_of_text(keys)));
     (void)json_object_set_new(json, "keyspaces", make_keyspaces(http));
     (void)json_object_set_new(json, "lab", json_boolean(front->console.lab_port != 0));
+    console_profile_add_terms(json, front);
     http_answer_json(http, 200, json);
 }
 

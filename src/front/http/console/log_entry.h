@@ -1,0 +1,15 @@
+/* An entry of a Raft log as JSON. It has its command only if the user may read the keys. */
+#ifndef Q_FRONT_HTTP_CONSOLE_LOG_ENTRY_H
+#define Q_FRONT_HTTP_CONSOLE_LOG_ENTRY_H
+
+#include "front/session.h"
+#include "node/raft/entry_view.h"
+
+#include <jansson.h>
+
+/* The caller owns the result. */
+json_t *log_entry_json(const struct session *session,
+                       group_id group,
+                       const struct entry_view *entry);
+
+#endif
