@@ -10,8 +10,9 @@ import { healthOf } from "./state/health";
 import { forgetKeyspace } from "./state/keyspace";
 import { href, route } from "./state/route";
 import { useStore } from "./state/store";
+import { nodeName, nodeTitle } from "./state/terms";
 import { theme, toggleTheme } from "./state/theme";
-import { duration, plural } from "./ui/format";
+import { duration } from "./ui/format";
 import { Badge, Button, Empty, Failure, Notice, type Option, Select } from "./ui/widgets";
 import { Commands } from "./views/commands/commands";
 import { Keys } from "./views/keys/keys";
@@ -55,7 +56,7 @@ function Tools({ state }: { state: Cluster }) {
   const { isDark } = useStore(theme);
   const health = status && healthOf(status);
   const sources = members.flatMap((m): Option[] =>
-    m.base === null ? [] : [[m.base, `Node ${m.number}`]],
+    m.base === null ? [] : [[m.base, nodeTitle(m.number)]],
   );
   if (!members.some(({ base }) => base === state.base)) sources.push([state.base, location.host]);
   return (
@@ -87,7 +88,7 @@ function Tools({ state }: { state: Cluster }) {
 
 function Notices({ state }: { state: Cluster }) {
   const { status, error, updatedAt, leftNode } = state;
-  const { mayFail = 0, shardsWithoutQuorum = 0 } = status ? healthOf(status) : {};
+  const health = status && healthOf(status);
   if (error !== undefined && updatedAt !== undefined) {
     return (
       <Notice tone="warn">
@@ -98,18 +99,14 @@ function Notices({ state }: { state: Cluster }) {
   }
   return (
     <>
-      {mayFail < 0 && (
-        <Notice tone="bad">
-          <strong>No quorum.</strong> Node {status?.self} cannot reach a majority of the replicas of{" "}
-          {shardsWithoutQuorum > 0
-            ? `${plural(shardsWithoutQuorum, "shard")}, and serves only weak levels there`
-            : "the cluster map, so members and keyspaces cannot change"}
-          .
+      {health?.problem && (
+        <Notice tone={health.tone}>
+          <strong>{health.title}.</strong> {health.problem}
         </Notice>
       )}
-      {leftNode !== undefined && (
+      {leftNode !== undefined && status && (
         <Notice tone="accent">
-          Node {leftNode} stopped answering. This page now asks node {status?.self}.
+          {nodeTitle(leftNode)} stopped answering. This page now asks {nodeName(status.self)}.
         </Notice>
       )}
       {state.policyIsOld && (

@@ -6,7 +6,7 @@ import { type Browser, chromium, type Locator, type Page } from "playwright-core
 
 /** A bound for conditions, not a target: test machines are busy. */
 export const LIMIT_MS = 30_000;
-export const LAPTOP = { width: 1280, height: 800 };
+export const LAPTOP = { width: 1360, height: 800 };
 export const PHONE = { width: 375, height: 740 };
 
 /** Tolerated in the lab: it polls a shard that is still starting, and allows a read one second. */

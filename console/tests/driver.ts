@@ -8,6 +8,8 @@ import * as keys from "./key_steps";
 import * as lab from "./lab_steps";
 import * as logic from "./logic_steps";
 import * as measures from "./measure_steps";
+import * as profiles from "./profile_steps";
+import * as raft from "./raft_steps";
 import * as users from "./user_steps";
 import * as views from "./view_steps";
 
@@ -21,6 +23,8 @@ const steps: Record<string, Step> = {
   ...lab,
   ...logic,
   ...measures,
+  ...profiles,
+  ...raft,
   ...users,
   ...views,
 };

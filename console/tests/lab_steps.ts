@@ -53,11 +53,11 @@ export async function fault({
 export async function leader(not: number | null): Promise<number> {
   const found = await current().waitForFunction(
     (old) => {
-      const leaders = [...document.querySelectorAll(".process, .replica")]
+      const leaders = [...document.querySelectorAll(".process, .peer")]
         .filter((box) =>
           [...box.querySelectorAll(".badge")].some((badge) => badge.textContent === "leader"),
         )
-        .map((box) => Number(box.querySelector("h2, h3")?.textContent?.slice("Node ".length)));
+        .map((box) => Number(box.querySelector("h3, strong")?.textContent?.slice("Node ".length)));
       return leaders.find((node) => node !== old);
     },
     not,

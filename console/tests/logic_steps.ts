@@ -11,14 +11,14 @@ import { incidentsOf } from "../src/views/overview/incidents";
 import { align, timesOf } from "../src/views/overview/series";
 
 export function refillsLowerHealth(): void {
-  const shard = { replicas: [1, 2, 3] };
+  const shard = { id: 1, replicas: [1, 2, 3] };
   const nodes = shard.replicas.map((number) => ({ number, state: "up" }));
   const summary = (reported: object) => {
     const status = { verdict: "", nodes, shards: [shard], map_group: shard, ...reported };
     const { mayFail, title } = healthOf(status as Status);
     return [mayFail, title];
   };
-  assert.deepEqual(summary({}), [1, "Healthy"]);
+  assert.deepEqual(summary({ shards: [{ ...shard, available: false }] }), [-1, "No quorum"]);
   assert.deepEqual(summary({ may_fail: 1, refills: [{ new: true }] }), [1, "Healthy"]);
   assert.deepEqual(summary({ may_fail: 0, refills: [{ new: false }] }), [0, "Catching up"]);
 }

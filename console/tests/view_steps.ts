@@ -65,13 +65,14 @@ export async function cells({ kind, count }: { kind: string; count: number }): P
   );
 }
 
-async function tabTo(name: string): Promise<void> {
+export async function tabTo(name: string): Promise<void> {
   const focused = () =>
     current().evaluate(() => {
       const element = document.activeElement;
+      if (element?.matches(".link, [type=range]")) return element.getAttribute("aria-label");
       return (element?.closest("label")?.firstChild ?? element)?.textContent;
     });
-  for (let i = 0; i < 40 && !(await focused())?.startsWith(name); i++) {
+  for (let i = 0; i < 60 && !(await focused())?.startsWith(name); i++) {
     await current().keyboard.press("Tab");
   }
   assert((await focused())?.startsWith(name), `Tab does not reach ${name}`);
@@ -153,7 +154,11 @@ export async function screenshot(options: {
   if (await toggle.isVisible()) await toggle.click();
   await current().mouse.move(0, 0);
   await fitsItsWidth();
-  await current().screenshot({ path: options.path, fullPage: options.whole ?? true });
+  await current().screenshot({
+    path: options.path,
+    fullPage: options.whole ?? true,
+    animations: "disabled",
+  });
 }
 
 export async function press(name: string): Promise<void> {

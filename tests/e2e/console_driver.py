@@ -48,6 +48,13 @@ class Browser:
             return answer.get("result")
         return run_step
 
+    def picture(self, name, whole=False):
+        """Saves the page in both themes, if QUORATE_SCREENSHOTS names a directory."""
+        directory = os.environ.get("QUORATE_SCREENSHOTS")
+        for theme in ("dark", "light") if directory else ():
+            self.screenshot(path=f"{directory}/{name}-{theme}.png", dark=theme == "dark",
+                            whole=whole)
+
     def close(self):
         """The driver closes Chromium at the end of its input."""
         self.child.stdin.close()

@@ -64,7 +64,7 @@ def all_nodes():
     browser.activity_has("^Node 4 started$")
     equal(browser.run_commands(lines=["ACL WHOAMI"]), [["admin"]])
     shard = next(one for one in call("/status")["shards"] if 1 not in one["replicas"])
-    browser.look(view=f"raft?shard={shard['id']}", text="(The leader knows.*){2}won term")
+    browser.look(view=f"raft?shard={shard['id']}", text="(follower.*){2}only under.*won term")
 
 
 @case("key ranges are shown in order, and siblings are merged by an edit")
@@ -79,6 +79,19 @@ def keyspaces():
                    fields={"Value": "both"})
     wait_until(lambda: commands("baskets", ["Q.SIBLINGS", "cart"])[0][1:] == ["both"], 20,
                "one sibling")
+
+
+@case("where every read may repair, the page shows the copies and asks before it reads",
+      long_only=True)
+def high_floor():
+    browser = start()
+    call("/v1/cluster/keyspaces", {"name": "strict", "engine": "leaderless", "shards": 1,
+                                   "level": "quorum", "floor": "quorum"})
+    wait_until(lambda: commands("strict", ["SET", "k", "kept"]) == ["OK"], 30, "a write")
+    browser.look(view="keys?keyspace=strict&key=k", where="main:not(:has(.browser))",
+                 text="may repair.*3 of 3 agree.*kept")
+    browser.press("Read at level quorum")
+    browser.look(where=".value-box", text="kept")
 
 
 @case("after the death of its host, the page writes through another")

@@ -14,12 +14,12 @@ const NOT_ASCII =
   /[\xc2-\xdf][\x80-\xbf]|[\xe0-\xef][\x80-\xbf]{2}|[\xf0-\xf4][\x80-\xbf]{3}|[\x80-\xff]/g;
 
 /** A binary string has one character for each byte. */
-function binaryOf(bytes: Bytes): string {
+export function binaryOf(bytes: Bytes): string {
   if (typeof bytes !== "string") return atob(bytes.base64);
   return Array.from(encoder.encode(bytes), (byte) => String.fromCharCode(byte)).join("");
 }
 
-function fromBinary(binary: string): Bytes {
+export function fromBinary(binary: string): Bytes {
   try {
     return decoder.decode(Uint8Array.from(binary, (character) => character.charCodeAt(0)));
   } catch {

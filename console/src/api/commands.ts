@@ -13,9 +13,6 @@ export const READ_LEVELS: Record<Engine, [string, ...string[]]> = {
   leaderless: ["all", "quorum", "causal", "one"],
 };
 
-/** The level at which a node answers from its own replica. */
-export const OWN_COPY_LEVEL: Record<Engine, string> = { raft: "local", leaderless: "one" };
-
 /** Longer than a node's own time limit, so that its error arrives. */
 export const COMMANDS_TIMEOUT_MS = 15000;
 

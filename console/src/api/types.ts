@@ -1,12 +1,28 @@
 // The answers of the HTTP API that the console reads: docs/reference/http.md.
 
+import type { Bytes } from "./bytes";
+
 export type Engine = "raft" | "leaderless";
 
 export interface SessionKeyspace {
   name: string;
   number?: number | null; // Nodes before 0.4.0 do not tell it.
   engine: Engine;
+  floor?: string;
   siblings: boolean;
+}
+
+export interface ProfileTerms {
+  name: string;
+  keyspace: string;
+  encoding: "text" | "json" | "lists" | "ring";
+  node_noun: string;
+  shard_noun: string;
+}
+
+export interface ProfileStatus {
+  nodes: { number: number; label: string; address: string }[];
+  shards: { id: number; label: string; service: "full" | "partial" | "none"; may_fail: number }[];
 }
 
 export interface Session {
@@ -18,6 +34,7 @@ export interface Session {
   keys: string;
   keyspaces: SessionKeyspace[];
   lab: boolean;
+  profile?: ProfileTerms;
 }
 
 export interface NodeStatus {
@@ -41,6 +58,7 @@ export interface Shard {
   keyspace: string | null;
   leader: number | null;
   replicas: number[];
+  available?: boolean;
 }
 
 export interface Refill {
@@ -57,6 +75,8 @@ export interface Status {
   nodes: NodeStatus[];
   keyspaces: Keyspace[];
   shards: Shard[];
+  profile?: ProfileStatus;
+  cluster_id?: string | null;
   map_version: number;
   map_group: Shard | null;
   may_fail?: number; // Nodes before 0.4.0 lack this and `refills`.
@@ -181,6 +201,7 @@ export interface Placement {
 }
 
 export interface KeyLocation {
+  key?: Bytes; // As it is stored.
   shard: number;
   point: string | null;
   leader: number | null;
@@ -189,17 +210,54 @@ export interface KeyLocation {
 
 export type Role = "leader" | "follower" | "candidate" | "pre-candidate";
 
-export interface RaftReplica {
+export interface LogEntry {
+  index: number;
+  term: number;
+  kind?: string;
+  command?: Bytes; // Absent if the user may not read its keys.
+  truncated?: boolean;
+}
+
+export interface RaftState {
   role: Role;
-  voter: boolean;
-  quiet: boolean;
   term: number;
   leader: number | null;
   voted_for: number | null;
   last: number;
   commit: number;
+}
+
+export interface TraceMessage {
+  kind: `${"pre-vote" | "vote" | "append" | "heartbeat"}${"" | "-reply"}` | "timeout-now";
+  peers: number[];
+  term: number;
+  prev_index: number;
+  prev_term: number;
+  entries: number;
+  index: number;
+  reject: boolean;
+}
+
+export interface TraceEvent {
+  sequence: number;
+  at_us: number;
+  cause: "start" | "send" | "receive" | "timeout" | "saved" | "local";
+  outcome?: string;
+  message?: TraceMessage;
+  state: RaftState & { votes: number; tail: number[] };
+}
+
+export interface Trace {
+  recording: boolean;
+  events: TraceEvent[];
+  entries: LogEntry[];
+}
+
+export interface RaftReplica extends RaftState {
+  voter: boolean;
+  quiet: boolean;
   applied: number;
-  log: { index: number; term: number; kind: string; bytes: number }[];
+  log: LogEntry[];
   followers: { node: number; match: number; state: string }[];
   history: { role: Role; term: number; leader: number | null; age_ms: number }[];
 }
@@ -234,12 +292,40 @@ export interface Inspection {
   written_ms?: number;
 }
 
+export interface KeyCopy {
+  holds: string;
+  version: string;
+  written_ms: number;
+  digest: string;
+  values: Bytes[];
+  truncated: boolean;
+}
+
+export interface KeyCopies {
+  copy?: KeyCopy;
+  hints: (KeyCopy & { target: number })[];
+  hints_complete: boolean;
+}
+
+export interface LabState {
+  nodes: LabNode[];
+  cut_links: number[][];
+  faults: {
+    at_us: number;
+    action: string;
+    nodes: number[];
+    states: LabNode["state"][];
+    cut_links: number[][];
+  }[];
+}
+
 export interface LabNode {
   number: number;
   /** What `quorate dev` calls the process, which can differ from its member number. */
   name: string;
   address: string;
   http: string;
+  peer: string;
   state: "running" | "paused" | "killed" | "restarting" | "exited";
   isolated: boolean;
 }

@@ -5,6 +5,7 @@ import { ApiError, basicAuthorization, messageOf, requestJson, setLogin } from "
 import type { NodeStatus, Session, Status } from "../api/types";
 import { repeat } from "./poll";
 import { Store } from "./store";
+import { compareNodes, learnTerms } from "./terms";
 
 export interface Member extends NodeStatus {
   base: string | null; // Of its HTTP API; null when this browser cannot reach it.
@@ -99,6 +100,8 @@ async function poll(isStopped: () => boolean): Promise<void> {
     const left = answer.leftNode ?? cluster.value.leftNode;
     const isBack = answer.members?.some((m) => m.number === left && m.state === "up");
     const leftNode = isBack && Date.now() - leftAt > NOTICE_MS ? undefined : left;
+    learnTerms(answer.session, answer.status);
+    answer.members?.sort((a, b) => compareNodes(a.number, b.number));
     cluster.update({
       ...answer,
       leftNode,

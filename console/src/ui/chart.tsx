@@ -3,6 +3,7 @@
 import { useEffect, useRef } from "preact/hooks";
 import uPlot from "uplot";
 import { useStore } from "../state/store";
+import { nodeTitle } from "../state/terms";
 import { theme } from "../state/theme";
 import { optional, size, time } from "./format";
 import { Card } from "./widgets";
@@ -80,7 +81,7 @@ function optionsOf(box: HTMLElement, { nodes, format }: Props): uPlot.Options {
       { class: "time" },
       ...nodes.map(
         (node): uPlot.Series => ({
-          label: `Node ${node}`,
+          label: nodeTitle(node),
           stroke: colorOf(node - 1),
           width: 1.5,
           points: { show: false, filter: lonePoints, size: 3, fill: colorOf(node - 1) },

@@ -1,129 +1,142 @@
-// Every replica's copy of a key, side by side. Each node is asked for its own.
+// Every replica's copy of a key, side by side, with the writes that are still on their way to it.
 
-import { type Bytes, display, toPercent } from "../../api/bytes";
-import { OWN_COPY_LEVEL, type Reply, runCommand } from "../../api/commands";
+import type { ComponentChildren } from "preact";
+import { toPercent } from "../../api/bytes";
 import { keyspacePath, requestJson } from "../../api/http";
-import type { Inspection, KeyLocation } from "../../api/types";
+import type { KeyLocation, Replica } from "../../api/types";
 import type { Member } from "../../state/cluster";
-import { fresh, type Loaded, useLoad, useLoadEach } from "../../state/poll";
+import { type ByNode, fresh, useEach, useLoad, useLoadEach } from "../../state/poll";
 import { href } from "../../state/route";
-import { capitalize, NONE, time } from "../../ui/format";
-import { Badge, Card, Failure } from "../../ui/widgets";
+import { compareNodes, nodeName, nodeTitle, shardNoun, shardTitle } from "../../state/terms";
+import { capitalize, NONE, plural, time } from "../../ui/format";
+import { Badge, Card, Data, Failure } from "../../ui/widgets";
 import type { KeyProps } from "./context";
-import { COLLECTIONS } from "./types";
+import { type Copy, type Holdings, inspect, loadHoldings } from "./own_copy";
 
-const INTERVAL_MS = 2000;
-const PREVIEW_BYTES = 200;
-const PREVIEW_ROWS = 5;
+const INTERVAL_MS = 1000;
+/** Any node may hold hints, so a large cluster is asked less often. */
+const INTERVAL_PER_NODE_MS = 100;
 
-/** What the node at `base` learns of all replicas within a second. */
-async function inspect({ scope, name }: KeyProps, base: string | null): Promise<Inspection[]> {
-  const path = `/v1/${encodeURIComponent(scope.keyspace.name)}/${toPercent(name)}`;
-  if (name === "." || name === "..") throw new Error("a browser cannot name this key in a path");
-  return (await requestJson<{ replicas: Inspection[] }>(base, `${path}?inspect=1&wait=1000`))
-    .replicas;
+function isSame(a?: Copy, b?: Copy): boolean {
+  return a?.digest && b?.digest ? a.digest === b.digest : a?.version === b?.version;
 }
 
-async function preview({ scope, name }: KeyProps, base: string | null): Promise<string> {
-  const target = {
-    ...scope.reads,
-    base,
-    level: OWN_COPY_LEVEL[scope.keyspace.engine],
-    timeoutMs: 3000,
-  };
-  const type = await runCommand<string>(target, "TYPE", name);
-  const collection = COLLECTIONS[type];
-  if (type === "none") return "";
-  if (!collection) {
-    const text = display(await runCommand<Bytes>(target, "GETRANGE", name, 0, PREVIEW_BYTES), true);
-    return text.length > PREVIEW_BYTES ? `${text.slice(0, PREVIEW_BYTES)}…` : text;
-  }
-  const { rows } = collection.parse(
-    await runCommand<Reply[]>(target, ...collection.read(name, "0")),
-    "0",
-  );
-  const lines = rows
-    .slice(0, PREVIEW_ROWS)
-    .map((row) => row.map((cell) => display(cell).slice(0, 40)).join(": "));
-  return lines.join("\n") + (rows.length > PREVIEW_ROWS ? "\n…" : "");
-}
-
-function Copy(props: {
+function Pending(props: {
   node: number;
-  copy?: Inspection;
-  value?: Loaded<string>;
-  isNewest?: boolean;
+  noun: string;
+  holdings: ByNode<Holdings>;
+  replicas: ByNode<Replica>;
 }) {
-  const { node, copy, value, isNewest } = props;
+  return (
+    <>
+      {Object.entries(props.holdings).map(([from, loaded]) => {
+        const hint = fresh(loaded)?.hints.find(({ target }) => target === props.node);
+        return (
+          hint && (
+            <p key={from} class="pending small">
+              Hint at {nodeName(Number(from))}:{" "}
+              {hint.holds === "deleted" ? (
+                <i>a deletion</i>
+              ) : (
+                <Data of={hint.text ?? ""} limit={60} />
+              )}
+            </p>
+          )
+        );
+      })}
+      {Object.entries(props.replicas).map(([from, loaded]) => {
+        const writes =
+          fresh(loaded)?.leaderless?.backlog.find(({ node }) => node === props.node)?.writes ?? 0;
+        return (
+          writes > 0 && (
+            <p key={from} class="pending small">
+              Queued at {nodeName(Number(from))}: {plural(writes, "write")} to this {props.noun}
+            </p>
+          )
+        );
+      })}
+    </>
+  );
+}
+
+function Column(props: {
+  node: number;
+  copy?: Copy;
+  error?: string;
+  isNewest: boolean;
+  children: ComponentChildren;
+}) {
+  const { node, copy, error, isNewest } = props;
   return (
     <li>
       <div class="spread">
-        <strong>Node {node}</strong>
-        {copy === undefined ? (
-          <Badge tone="bad">no answer</Badge>
-        ) : isNewest === false ? (
-          <Badge tone="warn">differs</Badge>
-        ) : (
-          <Badge>{copy.holds}</Badge>
-        )}
+        <strong>{nodeTitle(node)}</strong>
+        {copy && (isNewest ? <Badge>{copy.holds}</Badge> : <Badge tone="warn">differs</Badge>)}
+        {!copy && <Badge tone="bad">no answer</Badge>}
       </div>
-      {fresh(value) && <pre>{value?.data}</pre>}
-      {value?.error !== undefined && <p class="muted small">{capitalize(value.error)}</p>}
+      {copy?.text && <pre>{copy.text}</pre>}
+      {error !== undefined && <p class="muted small">{capitalize(error)}</p>}
       {copy && (
         <p class="muted small">
-          {copy.written_ms ? `Written ${time(copy.written_ms)}` : "Holds nothing"}
+          {copy.written_ms
+            ? `${copy.holds === "deleted" ? "Deleted" : "Written"} ${time(copy.written_ms)}`
+            : "Holds nothing"}
           <br />
-          Version <span class="data">{copy.version || NONE}</span>
+          {copy.ringTime === undefined ? "Version" : "Time"}{" "}
+          <span class="data">{String(copy.ringTime ?? (copy.version || NONE))}</span>
         </p>
       )}
+      {props.children}
     </li>
   );
 }
 
 export function Copies(props: KeyProps & { members: Member[] }) {
   const { scope, name, members } = props;
-  const options = { intervalMs: INTERVAL_MS, revision: `${scope.revision} ${scope.reads.base}` };
-  const asked = useLoad("inspection", () => inspect(props, scope.reads.base), options);
-  const location = useLoad(members.length > 0 ? "location" : null, () =>
-    requestJson<KeyLocation>(
-      scope.reads.base,
-      keyspacePath(scope.keyspace.name, `locate?for=${toPercent(name)}`),
-    ),
+  const { base, keyspace } = scope.reads;
+  const isLeaderless = scope.keyspace.engine === "leaderless";
+  const options = { intervalMs: 2 * INTERVAL_MS, revision: `${scope.revision} ${base}` };
+  // The asked node supplies the versions of replicas that this browser cannot reach.
+  const asked = useLoad("inspection", () => inspect(props, base), options);
+  const locate = () =>
+    requestJson<KeyLocation>(base, keyspacePath(keyspace, `locate?for=${toPercent(name)}`));
+  const location = useLoad(members.length > 0 ? "location" : null, locate, options).data;
+  const nodes = (location?.replicas ?? asked.data?.map(({ node }) => node) ?? []).toSorted(
+    compareNodes,
   );
-  const replicas = asked.data?.map(({ node }) => node) ?? location.data?.replicas ?? [];
-  const nodes = replicas.toSorted((a, b) => a - b);
   const holders = members.filter(({ number }) => nodes.includes(number));
-  const values = useLoadEach(
-    holders,
+  const sources = isLeaderless ? members : holders;
+  const intervalMs = Math.max(INTERVAL_MS, sources.length * INTERVAL_PER_NODE_MS);
+  const holdings = useLoadEach(
+    sources,
     `${scope.revision}`,
-    ({ base }) => preview(props, base),
+    (member) => loadHoldings(props, member),
+    intervalMs,
+  );
+  const replicas = useEach<Replica>(
+    isLeaderless && location ? holders : [],
+    `/v1/cluster/shards/${location?.shard}`,
     INTERVAL_MS,
   );
-  // A replica that the asked node cannot reach may still answer this browser.
-  const heard = fresh(asked)?.filter(({ error }) => error === undefined) ?? [];
-  const unheard = holders.filter(({ number }) => !heard.some(({ node }) => node === number));
-  const others = useLoadEach(
-    unheard,
-    "inspection",
-    ({ base }) => inspect(props, base),
-    INTERVAL_MS,
-  );
-  const copies = nodes.map((node) =>
-    [...heard, ...(fresh(others[node]) ?? [])].find(
-      (one) => one.node === node && one.error === undefined,
-    ),
+  const copies = nodes.map(
+    (node): Copy | undefined =>
+      fresh(holdings[node])?.copy ??
+      fresh(asked)?.find((one) => one.node === node && one.error === undefined),
   );
   const known = copies.flatMap((copy) => copy ?? []);
-  const newest = known.toSorted((a, b) => (b.written_ms ?? 0) - (a.written_ms ?? 0))[0]?.version;
-  const agree = known.every(({ version }) => version === newest);
-  const shard = location.data?.shard;
+  const [newest] = known.toSorted((a, b) =>
+    (b.version ?? "").localeCompare(a.version ?? "", "en", { numeric: true }),
+  );
+  const agree = known.every((copy) => isSame(copy, newest));
   return (
     <Card
       title="Replicas"
       aside={
         <>
-          {shard !== undefined && (
-            <a href={href("raft", { shard: String(shard) })}>Shard {shard}</a>
+          {location && (
+            <a href={href("raft", { shard: String(location.shard) })}>
+              {shardTitle(location.shard)}
+            </a>
           )}
           {known.length > 0 && (
             <Badge tone={agree && known.length === nodes.length ? "good" : "warn"}>
@@ -133,18 +146,28 @@ export function Copies(props: KeyProps & { members: Member[] }) {
         </>
       }
     >
-      <Failure error={asked.error} />
+      {known.length === 0 && <Failure error={asked.error} />}
       <ul class="copies">
         {nodes.map((node, i) => (
-          <Copy
+          <Column
             key={node}
             node={node}
             copy={copies[i]}
-            value={values[node]}
-            isNewest={copies[i]?.version === newest}
-          />
+            error={holdings[node]?.error}
+            isNewest={isSame(copies[i], newest)}
+          >
+            <Pending
+              node={node}
+              noun={shardNoun(keyspace)}
+              holdings={holdings}
+              replicas={replicas}
+            />
+          </Column>
         ))}
       </ul>
+      {Object.values(holdings).some((one) => fresh(one)?.hasMoreHints) && (
+        <p class="muted small">Only the newest hints were searched for this key.</p>
+      )}
     </Card>
   );
 }

@@ -3,9 +3,11 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { Bytes } from "../../api/bytes";
 import { runCommand, tryCommands } from "../../api/commands";
+import { RING_HEAD_SIZE } from "../../api/ring";
 import type { Member } from "../../state/cluster";
 import { useLoad } from "../../state/poll";
 import { href } from "../../state/route";
+import { encodingOf, keyName } from "../../state/terms";
 import { Dialog } from "../../ui/dialog";
 import { duration, optional, plural, size } from "../../ui/format";
 import { Await, Button, Card, Data, Empty, Facts, TextField } from "../../ui/widgets";
@@ -76,7 +78,9 @@ export function Detail(props: KeyProps & { members: Member[] }) {
   });
   const type = about.data?.type ?? "none";
   const collection = COLLECTIONS[type];
-  const amount = (n: number) => (collection ? plural(n, ...collection.unit) : size(n));
+  const head = encodingOf(keyspace.name) === "ring" ? RING_HEAD_SIZE : 0;
+  const amount = (n: number) =>
+    collection ? plural(n, ...collection.unit) : size(Math.max(0, n - head));
   const hasTtl = keyspace.engine === "raft" || (type === "string" && !keyspace.siblings);
   const box = useRef<HTMLDivElement>(null);
   const wasDeletedHere = useRef(false);
@@ -105,7 +109,7 @@ export function Detail(props: KeyProps & { members: Member[] }) {
       <a class="back" href={href("keys", scope.place)}>
         ← All keys
       </a>
-      <Card title={<Data of={name} limit={1000} />} aside={actions}>
+      <Card title={<Data of={keyName(keyspace.name, name)} limit={1000} />} aside={actions}>
         <Await of={about}>
           {({ ttlMs, length }) =>
             type === "none" ? (

@@ -5,9 +5,11 @@ import { fromPercent, toPercent } from "../../api/bytes";
 import { READ_LEVELS } from "../../api/commands";
 import { chooseKeyspace } from "../../state/keyspace";
 import { navigate } from "../../state/route";
+import { encodingOf } from "../../state/terms";
 import { Badge, Button, Empty, Select } from "../../ui/widgets";
 import type { ViewProps } from "../view";
 import type { Scope } from "./context";
+import { Copies } from "./copies";
 import { Detail } from "./detail";
 import { NewKey } from "./new_key";
 import { Search } from "./search";
@@ -42,14 +44,19 @@ export function Keys({ session, members, base, params }: Omit<ViewProps, "status
     );
   }
   const levels = READ_LEVELS[keyspace.engine];
-  const level = levels.includes(chosenLevel) ? chosenLevel : "";
+  // Any stronger read of a leaderless key may repair its replicas.
+  const gentlest =
+    keyspace.engine === "leaderless" && (keyspace.floor ?? "one") === "one" ? "one" : "";
+  const level = levels.includes(chosenLevel) ? chosenLevel : gentlest;
+  // The ring's records have times that only its own clients keep in order.
+  const mayWrite = session.write && encodingOf(keyspace.name) !== "ring";
   const scope: Scope = {
     keyspace,
     place: { keyspace: keyspace.name, prefix: params.prefix, match: params.match },
     reads: { base, keyspace: keyspace.name, level },
     writes: { base, keyspace: keyspace.name },
     checks: { base, keyspace: keyspace.name, level: levels[0] },
-    mayWrite: session.write,
+    mayWrite,
     revision,
     refresh: () => setRevision((old) => old + 1),
   };
@@ -60,6 +67,27 @@ export function Keys({ session, members, base, params }: Omit<ViewProps, "status
   const focusDetail = () => browser.current?.querySelector<HTMLElement>(".detail")?.focus();
   const selected = params.key;
   const name = selected === undefined ? undefined : fromPercent(selected);
+  if (keyspace.engine === "leaderless" && level === "") {
+    return (
+      <>
+        <div class="toolbar">{selector}</div>
+        <Empty title="Reads of this keyspace may repair its replicas">
+          <p>To compare a key's replicas without a read, open it from Topology.</p>
+          <Button onClick={() => setLevel(keyspace.floor ?? "")}>
+            Read at level {keyspace.floor}
+          </Button>
+        </Empty>
+        {name !== undefined && (
+          <Copies
+            key={`${keyspace.name} ${selected}`}
+            scope={scope}
+            name={name}
+            members={members}
+          />
+        )}
+      </>
+    );
+  }
   return (
     <>
       <div class="toolbar">
@@ -67,13 +95,17 @@ export function Keys({ session, members, base, params }: Omit<ViewProps, "status
         <Select
           label="Read level"
           value={level}
-          options={[["", "default"], ...levels]}
+          options={keyspace.engine === "raft" ? [["", "default"], ...levels] : levels}
           onChange={setLevel}
         />
+        {keyspace.engine === "leaderless" && level !== "one" && (
+          <Badge tone="warn">reads at this level may repair replicas</Badge>
+        )}
         <div class="buttons end">
+          {session.write && !mayWrite && <Badge>written by Thrift clients only</Badge>}
           {!session.write && <Badge>read-only user</Badge>}
           <Button onClick={reload}>Refresh</Button>
-          {session.write && (
+          {mayWrite && (
             <Button kind="primary" onClick={() => setIsCreating(true)}>
               New key
             </Button>

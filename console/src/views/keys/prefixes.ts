@@ -1,6 +1,6 @@
 // Keys as a tree of prefixes. Names are percent-encoded here, so any bytes can be cut and compared.
 
-import { display, fromPercent } from "../../api/bytes";
+import { type Bytes, display, fromPercent } from "../../api/bytes";
 
 /** Up to and including a colon or a slash. */
 const SEGMENT = /.*?(?::|%2f)/g;
@@ -13,15 +13,18 @@ export interface Entry {
   count?: number;
 }
 
-function sorted(entries: Entry[]): Entry[] {
+function sorted(entries: Entry[], nameOf = (key: Bytes) => key): Entry[] {
   return entries
-    .map((entry) => ({ entry, text: display(fromPercent(entry.name)) }))
+    .map((entry) => ({ entry, text: display(nameOf(fromPercent(entry.name))) }))
     .sort((a, b) => order.compare(a.text, b.text))
     .map(({ entry }) => entry);
 }
 
-export function flatEntries(keys: Iterable<string>): Entry[] {
-  return sorted(Array.from(keys, (name) => ({ name })));
+export function flatEntries(keys: Iterable<string>, nameOf?: (key: Bytes) => Bytes): Entry[] {
+  return sorted(
+    Array.from(keys, (name) => ({ name })),
+    nameOf,
+  );
 }
 
 /** The next level below `prefix`: prefixes, then keys. If `keys` are all, a lone key is shown. */

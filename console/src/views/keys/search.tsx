@@ -5,6 +5,7 @@ import { display, fromPercent, toPercent } from "../../api/bytes";
 import { type Reply, type Target, tryCommands } from "../../api/commands";
 import { useLoad } from "../../state/poll";
 import { href, navigate, type Params } from "../../state/route";
+import { encodingOf, keyName } from "../../state/terms";
 import { count, duration, plural } from "../../ui/format";
 import {
   Await,
@@ -23,6 +24,7 @@ import { Scan } from "./scan";
 import { TYPES } from "./types";
 
 const PAGE_SIZE = 25;
+const LIVE_MS = 3000;
 /** After so many keys, or so many slices of a scan, the user is asked whether to go on. */
 const ROUND_KEYS = 5000;
 const ROUND_SLICES = 25;
@@ -99,7 +101,7 @@ function Item(props: { row: Row; place: Params; isSelected: boolean; isDone: boo
       href={href("keys", { ...props.place, key: name })}
       aria-current={props.isSelected ? "true" : undefined}
     >
-      <Data of={fromPercent(name)} />
+      <Data of={keyName(props.place.keyspace, fromPercent(name))} />
       {typeof ttl === "number" && ttl >= 0 && <span class="muted small">{duration(ttl)}</span>}
       {typeof type === "string" && <Badge>{type}</Badge>}
     </a>
@@ -114,6 +116,7 @@ export function Search(props: {
 }) {
   const { scope, searches, selected } = props;
   const { place } = scope;
+  const isRing = encodingOf(place.keyspace) === "ring";
   const { prefix, match } = (place.prefix ?? place.match) ? place : firstSearch(props.patterns);
   const [type, setType] = useState("");
   const [serial, setSerial] = useState(0);
@@ -128,13 +131,18 @@ export function Search(props: {
   const { page, slices, keysMax } = position;
   // biome-ignore lint/correctness/useExhaustiveDependencies: each identity is a new scan.
   const scan = useMemo(() => new Scan(query), [identity]);
+  const isFiltered = query.text !== "" || type !== "";
+  // A keyspace that is listed in one quick pass is listed again, so that new keys appear.
+  const isLive = () => !isFiltered && slices === 0 && scan.found <= PAGE_SIZE;
   const loaded = useLoad(
     identity,
     async () => {
+      if (isLive()) scan.rewind();
       if (slices < ROUND_SLICES) await scan.fill(scope.reads, keysMax);
       return loadPage(scan, scope.reads, page);
     },
     {
+      intervalMs: isLive() ? LIVE_MS : 0,
       revision: [page, slices, keysMax, scope.revision, scope.reads.base, scope.reads.level].join(),
     },
   );
@@ -160,14 +168,13 @@ export function Search(props: {
   const turn = (to: number) => () => setPosition({ ...position, page: to });
   const keepSearching = () =>
     setPosition({ ...position, slices: 0, keysMax: scan.found + ROUND_KEYS });
-  const isFiltered = query.text !== "" || type !== "";
   return (
     <section class="card search" aria-label="Search">
       <Form class="toolbar" onSubmit={search}>
         <TextField
-          label="Prefix or pattern"
+          label={isRing ? "First digits" : "Prefix or pattern"}
           value={text}
-          placeholder="user: or user:*"
+          placeholder={isRing ? "13" : "user: or user:*"}
           onInput={(typed) => setDraft({ over: query.text, text: typed })}
         />
         <Select
@@ -198,7 +205,7 @@ export function Search(props: {
             </ul>
             {rows.length === 0 && isDone && (
               <Empty title={isFiltered ? "No key matches" : "No keys"}>
-                {isFiltered
+                {isFiltered && !isRing
                   ? "A pattern may have *, ? and [a-z]."
                   : "Keys that clients write appear here."}
               </Empty>

@@ -4,6 +4,7 @@ import { useState } from "preact/hooks";
 import { type Bytes, display, needsEscapes } from "../../api/bytes";
 import { runCommand } from "../../api/commands";
 import { useAction, useLoad } from "../../state/poll";
+import { clientValue } from "../../state/terms";
 import { count, size } from "../../ui/format";
 import { indentJson } from "../../ui/json";
 import { Await, Button, Failure, Pager, Scroll } from "../../ui/widgets";
@@ -88,7 +89,9 @@ export function StringValue(props: KeyProps & { length: number }) {
       intervalMs: 5000,
     },
   );
-  const stored = loaded.data ?? [];
+  const stored = (loaded.data ?? []).map((value) =>
+    page === 0 ? clientValue(scope.keyspace.name, value) : value,
+  );
   const indented = stored.map((value) => (typeof value === "string" && indentJson(value)) || value);
   const isJson = indented.some((value, i) => value !== stored[i]);
   const values = isRaw ? stored : indented;

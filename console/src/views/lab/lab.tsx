@@ -1,39 +1,23 @@
 // The lab of `quorate dev`: faults on real nodes, a workload, and one key read in every way.
 
-import { useState } from "preact/hooks";
-import { requestJson } from "../../api/http";
-import type { LabNode, Replica } from "../../api/types";
-import { connect, type Member } from "../../state/cluster";
-import { fresh, useAction, useEach, useLoad } from "../../state/poll";
+import type { Replica } from "../../api/types";
+import { connect } from "../../state/cluster";
+import { type Process, useLab } from "../../state/lab";
+import { fresh, useAction, useEach } from "../../state/poll";
 import { href } from "../../state/route";
+import { mainShard, nodeList, nodeTitle, shardTitle } from "../../state/terms";
+import { capitalize, plural } from "../../ui/format";
 import { Await, Badge, Button, Card, Empty, Failure } from "../../ui/widgets";
+import { useRecording } from "../raft/recording";
 import { RoleBadge } from "../raft/role";
 import type { ViewProps } from "../view";
 import { createKeyspaces, LAB_KEYSPACES, missingKeyspaces } from "./keyspaces";
 import { Probe } from "./probe";
 import { Workload } from "./workload";
 
-interface Access {
-  url: string;
-  token: string;
-}
-
-/** Kept, because a node must be restartable when none is left to say where the lab is. */
-let access: Access | undefined;
-
-async function askLab(base: string, path: string, method = "GET"): Promise<LabNode[]> {
-  access ??= await requestJson<Access>(base, "/v1/cluster/lab");
-  const headers = { Authorization: `Bearer ${access.token}` };
-  return (
-    await requestJson<{ nodes: LabNode[] }>(access.url, `/v1/lab${path}`, { method, headers })
-  ).nodes;
-}
-
-type Process = LabNode & { member?: Member };
-
 function NodeCard(props: { node: Process; replica?: Replica; act: (path: string) => void }) {
-  const { number, state, isolated, member, http, address } = props.node;
-  const name = `Node ${member?.number ?? number}`;
+  const { number, state, isolated, member, address } = props.node;
+  const name = member ? nodeTitle(member.number) : capitalize(props.node.name);
   const raft = state === "running" ? props.replica?.raft : undefined;
   const isAlive = state === "running" || state === "paused";
   const button = (action: string, text: string, isPossible = true) => (
@@ -61,7 +45,7 @@ function NodeCard(props: { node: Process; replica?: Replica; act: (path: string)
         </span>
       </div>
       <p class="muted small">
-        {props.node.name === name.toLowerCase() ? http : `${props.node.name} at ${address}`}
+        {props.node.name === name.toLowerCase() ? address : `${props.node.name} at ${address}`}
         {raft && ` · term ${raft.term} · commit ${raft.commit}`}
       </p>
       <div class="buttons">
@@ -77,31 +61,25 @@ function NodeCard(props: { node: Process; replica?: Replica; act: (path: string)
 }
 
 function Bench({ status, members, base }: ViewProps) {
-  const [revision, setRevision] = useState(0);
-  const lab = useLoad("lab", () => askLab(base, ""), { intervalMs: 500, revision });
-  const fault = useAction();
+  const main = mainShard(status, LAB_KEYSPACES.raft);
+  const isRaft = status.keyspaces.some(
+    ({ name, engine }) => name === main?.keyspace && engine === "raft",
+  );
+  const shard = isRaft ? main?.id : undefined;
+  const { loaded: lab, processes, act, error } = useLab(true, base, members, shard);
   const setup = useAction();
-  const processes: Process[] =
-    lab.data?.map((node) => ({
-      ...node,
-      member: members.find(({ addresses }) => addresses.http === node.http),
-    })) ?? [];
   const nodes = processes.flatMap(({ member }) => member ?? []);
   const running = processes.flatMap(({ member, state }) =>
     member && state === "running" ? [member] : [],
   );
-  const shard =
-    status.shards.find(({ keyspace }) => keyspace === LAB_KEYSPACES.raft) ?? status.shards[0];
-  const replicas = useEach<Replica>(running, `/v1/cluster/shards/${shard?.id ?? 0}`, 400);
+  const watched = isRaft ? running : [];
+  const replicas = useEach<Replica>(watched, `/v1/cluster/shards/${shard}`, 400);
+  useRecording(watched, shard ?? 0); // A killed node takes its record with it.
+  const cutLinks = lab.data?.cut_links.length ?? 0;
   const cutOff = processes
     .filter(({ isolated }) => isolated)
-    .map(({ member, number }) => member?.number ?? number);
+    .flatMap(({ member }) => member?.number ?? []);
   const rest = nodes.map(({ number }) => number).filter((number) => !cutOff.includes(number));
-  const act = (path: string) =>
-    fault.run(async () => {
-      await askLab(base, path, "POST");
-      setRevision((old) => old + 1);
-    });
   const create = async () => {
     await createKeyspaces(base, status, processes.length);
     connect();
@@ -114,16 +92,22 @@ function Bench({ status, members, base }: ViewProps) {
           <>
             <span role="status">
               {cutOff.length > 0 && rest.length > 0
-                ? `Partition: ${rest.join(", ")} | ${cutOff.join(", ")}`
-                : "No partition"}
+                ? `Partition: ${nodeList(rest)} | ${nodeList(cutOff)}`
+                : cutLinks > 0
+                  ? `${plural(cutLinks, "link")} cut`
+                  : "No partition"}
             </span>
-            <Button kind="primary" disabled={cutOff.length === 0} onClick={() => act("/heal")}>
+            <Button
+              kind="primary"
+              disabled={cutOff.length + cutLinks === 0}
+              onClick={() => act("/heal")}
+            >
               Heal
             </Button>
           </>
         }
       >
-        <Failure error={fault.error} />
+        <Failure error={error} />
         <Await of={lab}>
           {() => (
             <ul class="grid thirds">
@@ -140,8 +124,14 @@ function Bench({ status, members, base }: ViewProps) {
         </Await>
         <p class="muted small">
           These are real processes. Nodes that are cut off reach each other and their clients, but
-          not the rest. Roles are those in{" "}
-          <a href={href("raft", { shard: String(shard?.id ?? 0) })}>shard {shard?.id ?? 0}</a>.
+          not the rest.{" "}
+          {shard !== undefined && (
+            <>
+              Roles are those in{" "}
+              <a href={href("raft", { shard: String(shard) })}>{shardTitle(shard).toLowerCase()}</a>
+              , where you can replay what happened.
+            </>
+          )}
         </p>
       </Card>
       {missingKeyspaces(status).length > 0 || setup.busy ? (

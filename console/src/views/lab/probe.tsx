@@ -7,6 +7,7 @@ import type { Engine } from "../../api/types";
 import type { Member } from "../../state/cluster";
 import { useAction, useLoadEach } from "../../state/poll";
 import { href } from "../../state/route";
+import { nodeTitle } from "../../state/terms";
 import { duration } from "../../ui/format";
 import {
   Badge,
@@ -91,7 +92,8 @@ function Reads(props: { nodes: Member[]; cutOff: number[]; engine: Engine; last?
       {nodes.map(({ number }) => (
         <tr key={number}>
           <th scope="row">
-            Node {number} {props.cutOff.includes(number) && <Badge tone="warn">cut off</Badge>}
+            {nodeTitle(number)}{" "}
+            {props.cutOff.includes(number) && <Badge tone="warn">cut off</Badge>}
           </th>
           {levels.map((level) => (
             <td key={level}>
@@ -143,7 +145,7 @@ export function Probe({ nodes, cutOff }: { nodes: Member[]; cutOff: number[] }) 
         <Select
           label="Through"
           value={String(node?.number)}
-          options={nodes.map(({ number }) => [String(number), `Node ${number}`])}
+          options={nodes.map(({ number }) => [String(number), nodeTitle(number)])}
           onChange={setThrough}
         />
         <Select label="Level" value={level} options={levels} onChange={setLevel} />
@@ -155,7 +157,7 @@ export function Probe({ nodes, cutOff }: { nodes: Member[]; cutOff: number[] }) 
       <Failure error={error} />
       {last && error === undefined && !busy && (
         <Notice tone="plain">
-          Node {last.node} acknowledged <Data of={last.value} limit={40} />.
+          {nodeTitle(last.node)} acknowledged <Data of={last.value} limit={40} />.
         </Notice>
       )}
       {last === undefined && (

@@ -3,6 +3,7 @@
 import type { Engine } from "../../api/types";
 import type { Member } from "../../state/cluster";
 import { useStore } from "../../state/store";
+import { nodeName, nodeTitle } from "../../state/terms";
 import { count } from "../../ui/format";
 import { Button, Card, Select, Stat } from "../../ui/widgets";
 import { WRITE_LEVELS } from "./keyspaces";
@@ -65,11 +66,11 @@ export function Workload({ nodes }: { nodes: Member[] }) {
           const recent = totals.recent[number] ?? [];
           return (
             <div key={number}>
-              <strong>Node {number}</strong>
+              <strong>{nodeTitle(number)}</strong>
               <div
                 class="lane writes"
                 role="img"
-                aria-label={`Last write through node ${number}: ${recent.at(-1)?.outcome ?? "none"}`}
+                aria-label={`Last write through ${nodeName(number)}: ${recent.at(-1)?.outcome ?? "none"}`}
               >
                 {recent.map(({ id, outcome }) => (
                   <span key={id} class={outcome} />

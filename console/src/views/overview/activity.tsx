@@ -5,6 +5,7 @@ import { requestJson } from "../../api/http";
 import type { Events, Status } from "../../api/types";
 import type { NodeHistory } from "../../state/history";
 import { type ByNode, useLoad } from "../../state/poll";
+import { nodeName, shardTitle, translate } from "../../state/terms";
 import { capitalize, duration, moment, plural } from "../../ui/format";
 import { Card, Empty, Failure, usePages } from "../../ui/widgets";
 import { incidentsOf, type Line } from "./incidents";
@@ -26,10 +27,10 @@ function tasksOf({ moves, keyspaces, upgrade, refills = [] }: Status): Task[] {
   const tasks: Task[] = refills
     .slice(0, REFILLS_SHOWN)
     .map(({ shard, node, done, total, text }) => ({
-      title: `Shard ${shard} on node ${node}`,
+      title: `${shardTitle(shard)} on ${nodeName(node)}`,
       done: total ? done : 0,
       total: total ?? 1,
-      text: capitalize(text),
+      text: capitalize(translate(text)),
     }));
   if (moves) {
     const total = moves.done + moves.left;
@@ -100,7 +101,7 @@ export function Activity(props: { status: Status; base: string; histories: ByNod
           // biome-ignore lint/suspicious/noArrayIndexKey: lines hold no state, and may be equal.
           <li key={i} class={`event ${tone}`}>
             <time class="muted">{moment(unix_ms)}</time>
-            <span>{text}</span>
+            <span>{translate(text)}</span>
           </li>
         ))}
       </ul>

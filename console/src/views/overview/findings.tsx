@@ -5,6 +5,7 @@ import { requestJson } from "../../api/http";
 import type { Finding } from "../../api/types";
 import type { Member } from "../../state/cluster";
 import { type ByNode, useLoadEach } from "../../state/poll";
+import { nodeTitle, translate } from "../../state/terms";
 import { capitalize, plural } from "../../ui/format";
 import { Badge, Card, Check, Empty, usePages } from "../../ui/widgets";
 
@@ -68,8 +69,8 @@ export function Findings(props: { members: Member[]; self: number; intervalMs: n
           <li key={`${node} ${check} ${text}`}>
             <Badge tone={TONES[result]}>{result}</Badge>
             <span>
-              <strong>{node === null ? capitalize(check) : `Node ${node}, ${check}`}:</strong>{" "}
-              {text}
+              <strong>{node === null ? capitalize(check) : `${nodeTitle(node)}, ${check}`}:</strong>{" "}
+              {translate(text)}
             </span>
           </li>
         ))}

@@ -6,6 +6,7 @@ import { type Member, pace } from "../../state/cluster";
 import { healthOf } from "../../state/health";
 import { useHistories } from "../../state/history";
 import { type ByNode, fresh, useLoadEach } from "../../state/poll";
+import { nodeNoun, nodeTitle, shardNoun } from "../../state/terms";
 import { colorOf } from "../../ui/chart";
 import { capitalize, count, duration, NONE, optional, plural, size } from "../../ui/format";
 import { Badge, Card, Stat, Table, usePages } from "../../ui/widgets";
@@ -21,7 +22,17 @@ async function loadMetrics({ base }: Member): Promise<Metrics> {
   return parseMetrics((await request(base, "/metrics")).text);
 }
 
-function NodeRow({ member, readings }: { member: Member; readings: ByNode<Metrics> }) {
+function NodeRow({
+  member,
+  readings,
+  address,
+  showsRaft,
+}: {
+  member: Member;
+  readings: ByNode<Metrics>;
+  address?: string;
+  showsRaft: boolean;
+}) {
   const own = readings[member.number];
   const metric = (name: string) => fresh(own)?.values.get(name);
   const lags = Object.values(readings).map((one) => fresh(one)?.lag.get(member.number) ?? 0);
@@ -30,7 +41,7 @@ function NodeRow({ member, readings }: { member: Member; readings: ByNode<Metric
     <tr>
       <th scope="row">
         <span class="dot" style={{ background: colorOf(member.number - 1) }} />
-        Node {member.number}
+        {nodeTitle(member.number)}
       </th>
       <td>
         <Badge tone={isDown ? "bad" : member.state === "up" ? "good" : "warn"}>
@@ -40,10 +51,15 @@ function NodeRow({ member, readings }: { member: Member; readings: ByNode<Metric
           <Badge tone="warn">no answer to this browser</Badge>
         )}
       </td>
-      <td class="mono">{member.addresses.http ?? NONE}</td>
-      <td>{count(member.leads.length)}</td>
-      <td>{count(Math.max(0, ...lags))}</td>
-      <td>{optional(metric("quorate_keys"), count)}</td>
+      <td class="mono">{address ?? member.addresses.http ?? NONE}</td>
+      {address && <td>#{member.number}</td>}
+      {showsRaft && (
+        <>
+          <td>{count(member.leads.length)}</td>
+          <td>{count(Math.max(0, ...lags))}</td>
+          <td>{optional(metric("quorate_keys"), count)}</td>
+        </>
+      )}
       <td>{optional(metric("process_resident_memory_bytes"), size)}</td>
       <td>{optional(metric("quorate_disk_free_bytes"), size)}</td>
       <td>{optional(metric("quorate_uptime_seconds"), (seconds) => duration(seconds * 1000))}</td>
@@ -54,6 +70,8 @@ function NodeRow({ member, readings }: { member: Member; readings: ByNode<Metric
 export function Overview(props: ViewProps) {
   const { status, members, session } = props;
   const health = healthOf(status);
+  const own = session.profile?.keyspace;
+  const showsRaft = !status.keyspaces.some(({ name, engine }) => name === own && engine !== "raft");
   const readings = useLoadEach(members, "metrics", loadMetrics, pace(INTERVAL_MS));
   const histories = useHistories(members, INTERVAL_MS);
   const [shown, pager] = usePages(members, 10);
@@ -63,17 +81,23 @@ export function Overview(props: ViewProps) {
       <section class={`card verdict ${health.tone}`}>
         <div>
           <h2>{health.title}</h2>
-          <p>{capitalize(status.verdict)}.</p>
+          <p>{health.summary}</p>
         </div>
         <dl class="stats">
-          <Stat label="Nodes up" hint={`version ${status.version}`}>
+          <Stat label={`${capitalize(nodeNoun())}s up`} hint={`version ${status.version}`}>
             {health.up} of {members.length}
           </Stat>
-          <Stat label="May still fail" hint="without losing a quorum">
-            {health.mayFail < 0 ? NONE : plural(health.mayFail, "node")}
+          <Stat
+            label="May still fail"
+            hint={own ? "without failing requests" : "without losing a quorum"}
+          >
+            {health.mayFail < 0 ? NONE : plural(health.mayFail, nodeNoun())}
           </Stat>
-          <Stat label="Shards" hint={`in ${plural(status.keyspaces.length, "keyspace")}`}>
-            {count(status.shards.length)}
+          <Stat
+            label={`${capitalize(shardNoun(own))}s`}
+            hint={own ? `in keyspace ${own}` : `in ${plural(status.keyspaces.length, "keyspace")}`}
+          >
+            {count((status.profile ?? status).shards.length)}
           </Stat>
         </dl>
       </section>
@@ -85,16 +109,23 @@ export function Overview(props: ViewProps) {
             "Node",
             "State",
             "Address",
-            "Leads",
-            "Lag",
-            "Raft keys",
+            ...(status.profile ? ["Member"] : []),
+            ...(showsRaft ? ["Leads", "Lag", "Raft keys"] : []),
             "Memory",
             "Disk free",
             "Uptime",
           ]}
         >
           {shown.map((member) => (
-            <NodeRow key={member.number} member={member} readings={readings} />
+            <NodeRow
+              key={member.number}
+              member={member}
+              readings={readings}
+              showsRaft={showsRaft}
+              address={
+                status.profile?.nodes.find(({ number }) => number === member.number)?.address
+              }
+            />
           ))}
         </Table>
         {pager}

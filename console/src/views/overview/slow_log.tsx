@@ -4,6 +4,7 @@ import { fromPercent, sizeOf } from "../../api/bytes";
 import type { SlowLog as Log } from "../../api/types";
 import type { Member } from "../../state/cluster";
 import { fresh, useEach } from "../../state/poll";
+import { keyName, nodeLabel, nodeName } from "../../state/terms";
 import { duration, NONE, optional, time } from "../../ui/format";
 import { Card, Data, Empty, Notice, Table, usePages } from "../../ui/widgets";
 
@@ -52,8 +53,8 @@ export function SlowLog({ members, isAllowed }: { members: Member[]; isAllowed: 
           ?.running?.slice(0, 4)
           .map((run) => (
             <Notice key={`${number} ${run.script} ${run.key}`} tone="warn">
-              The script <Data of={fromPercent(run.script)} /> has been running in {run.keyspace} on
-              node {number} for {duration(run.execution_ms)}.
+              The script <Data of={fromPercent(run.script)} /> has been running in {run.keyspace} on{" "}
+              {nodeName(number)} for {duration(run.execution_ms)}.
             </Notice>
           )),
       )}
@@ -75,13 +76,13 @@ export function SlowLog({ members, isAllowed }: { members: Member[]; isAllowed: 
               <td>
                 {[...new Set(entry.keys ?? [entry.key])].map((key) => (
                   <div key={key}>
-                    <Data of={fromPercent(key)} />
+                    <Data of={keyName(entry.keyspace, fromPercent(key))} />
                     {key === entry.key && entry.key_size > sizeOf(fromPercent(key)) && "…"}
                   </div>
                 ))}
               </td>
               <td>{entry.keyspace}</td>
-              <td>{entry.number}</td>
+              <td>{nodeLabel(entry.number)}</td>
               <td class="mono">
                 {entry.user} {entry.client}
               </td>

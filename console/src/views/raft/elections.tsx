@@ -3,6 +3,7 @@
 import { useState } from "preact/hooks";
 import type { Replica, Role } from "../../api/types";
 import type { ByNode, Loaded } from "../../state/poll";
+import { nodeTitle } from "../../state/terms";
 import { duration, plural, time } from "../../ui/format";
 import { Card, Empty, Select, usePages } from "../../ui/widgets";
 
@@ -103,7 +104,7 @@ export function Elections({ nodes, replicas }: { nodes: number[]; replicas: ByNo
       >
         {nodes.map((node, i) => (
           <div key={node}>
-            <strong>Node {node}</strong>
+            <strong>{nodeTitle(node)}</strong>
             <Lane periods={lanes[i] ?? []} start={now - spanMs} spanMs={spanMs} />
           </div>
         ))}
@@ -139,7 +140,7 @@ export function Elections({ nodes, replicas }: { nodes: number[]; replicas: ByNo
           <li key={term}>
             <time class="muted">{time(at)}</time>
             <span>
-              <strong>Node {leader}</strong> won term {term}
+              <strong>{nodeTitle(leader)}</strong> won term {term}
               {campaignMs ? ` in a campaign of ${duration(campaignMs)}` : ""}
             </span>
           </li>

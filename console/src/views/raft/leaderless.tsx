@@ -5,6 +5,7 @@ import type { Conflicts, Replica, Shard, Status } from "../../api/types";
 import { type Member, pace } from "../../state/cluster";
 import { type ByNode, type Loaded, useEach } from "../../state/poll";
 import { href } from "../../state/route";
+import { clientValue, keyName, nodeName, nodeTitle } from "../../state/terms";
 import { count, duration, NONE, optional, plural, size, time } from "../../ui/format";
 import { Badge, Card, Data, Empty, Facts, Table, usePages } from "../../ui/widgets";
 
@@ -22,7 +23,7 @@ function ReplicaCard({ node, loaded = {} }: { node: number; loaded?: Loaded<Repl
     );
   return (
     <Card
-      title={`Node ${node}`}
+      title={nodeTitle(node)}
       aside={badge}
       class={loaded.error === undefined ? "replica" : "replica silent"}
     >
@@ -43,7 +44,7 @@ function ReplicaCard({ node, loaded = {} }: { node: number; loaded?: Loaded<Repl
           .toSorted((a, b) => a.node - b.node)
           .map((peer) => (
             <li key={peer.node}>
-              <span class="muted">Backlog for node {peer.node}</span>
+              <span class="muted">Backlog for {nodeName(peer.node)}</span>
               {peer.writes === 0 ? (
                 <Badge tone={peer.reachable ? "good" : "warn"}>
                   {peer.reachable ? "none" : "none, unreachable"}
@@ -72,7 +73,7 @@ function Repair({ holders }: { holders: Member[] }) {
           const totals = statuses[number]?.data?.leaderless;
           return (
             <tr key={number}>
-              <th scope="row">Node {number}</th>
+              <th scope="row">{nodeTitle(number)}</th>
               <td>{optional(totals?.comparisons, count)}</td>
               <td>{optional(totals?.repairs, count)}</td>
               <td>{optional(totals?.differing, count)}</td>
@@ -113,17 +114,20 @@ function ConflictList({
               <td>{time(unix_ms)}</td>
               <td>
                 <a href={href("keys", { keyspace, key })}>
-                  <Data of={fromPercent(key)} limit={60} />
+                  <Data of={keyName(keyspace, fromPercent(key))} limit={60} />
                 </a>
               </td>
-              <td>Node {won.node}</td>
-              <td>Node {lost.node}</td>
+              <td>{nodeTitle(won.node)}</td>
+              <td>{nodeTitle(lost.node)}</td>
               <td>
                 {lost.deleted ? (
                   <i>a deletion</i>
                 ) : (
                   <Data
-                    of={lost.value_base64 ? { base64: lost.value_base64 } : lost.value}
+                    of={clientValue(
+                      keyspace,
+                      lost.value_base64 ? { base64: lost.value_base64 } : lost.value,
+                    )}
                     limit={60}
                   />
                 )}

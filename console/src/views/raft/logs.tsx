@@ -1,78 +1,75 @@
 // The ends of the replicas' logs, aligned by index.
 
-import type { RaftReplica, Replica } from "../../api/types";
-import type { ByNode } from "../../state/poll";
+import { nodeTitle } from "../../state/terms";
 import { colorOf } from "../../ui/chart";
-import { size } from "../../ui/format";
 import { Card, Empty, Scroll } from "../../ui/widgets";
+import { entryText } from "./sentences";
+import type { Frame } from "./steps";
 
-/** Columns for the log that is furthest, and for each that ends before those. */
-const TAIL = 14;
-const LAGGING_TAIL = 3;
+const COLUMNS = 6;
 
-function indexesOf(logs: RaftReplica[]): number[] {
-  const last = Math.max(...logs.map((raft) => raft.last));
-  const indexes = logs.flatMap((raft) =>
-    raft.log
-      .map(({ index }) => index)
-      .filter((index) => index > last - TAIL || index > raft.last - LAGGING_TAIL),
-  );
-  return [...new Set(indexes)].sort((a, b) => a - b);
+/** Chooses the last entry of every log, and then the newest others. */
+function indexesOf(frame: Frame, nodes: number[]): number[] {
+  const logs = nodes.map((node) => frame.replicas[node]?.log.map(({ index }) => index) ?? []);
+  const chosen = new Set(logs.flatMap((log) => log.slice(-1)));
+  for (const index of logs.flat().sort((a, b) => b - a)) {
+    if (chosen.size < COLUMNS) chosen.add(index);
+  }
+  return [...chosen].sort((a, b) => a - b);
 }
 
-function Entry({ raft, index }: { raft?: RaftReplica | null; index: number }) {
-  const entry = raft?.log.find((one) => one.index === index);
-  if (!raft || !entry) {
-    return raft && index <= raft.last ? (
-      <span class="cell earlier" title="an earlier entry">
+function Entry({ replica, index }: { replica: Frame["replicas"][number]; index: number }) {
+  const entry = replica?.log.find((one) => one.index === index);
+  if (!replica || index > replica.last) return null;
+  if (!entry)
+    return (
+      <span class="muted" title="an earlier entry">
         ⋯
       </span>
-    ) : null;
-  }
-  const state =
-    index <= raft.applied ? "applied" : index <= raft.commit ? "committed" : "uncommitted";
-  const text = `${entry.kind} of term ${entry.term}, ${size(entry.bytes)}, ${state}`;
+    );
+  const state = index <= replica.commit ? "committed" : "uncommitted";
+  const text = entryText(entry);
   return (
     <span
-      class={`cell entry ${state}`}
+      class={`entry ${state}`}
       style={{ "--term": colorOf(entry.term) }}
-      role="img"
-      aria-label={text}
-      title={text}
+      title={`${text} (term ${entry.term}, ${state})`}
     >
-      {entry.term}
+      <strong>{entry.term}</strong>{" "}
+      {entry.command === undefined ? <i>{text}</i> : <bdi>{text}</bdi>}
+      <span class="hidden">, {state}</span>
     </span>
   );
 }
 
-export function Logs({ nodes, replicas }: { nodes: number[]; replicas: ByNode<Replica> }) {
-  const indexes = indexesOf(nodes.flatMap((node) => replicas[node]?.data?.raft ?? []));
+export function Logs({ nodes, frame }: { nodes: number[]; frame: Frame }) {
+  const indexes = indexesOf(frame, nodes);
   const gapClass = (index: number, i: number) =>
     i > 0 && indexes[i - 1] !== index - 1 ? "gap" : undefined;
   return (
-    <Card title="Log tails" aside="Each entry shows its term">
+    <Card title="Logs" aside="Each entry has its term and command. A dashed one is not committed.">
       {indexes.length === 0 ? (
         <Empty title="No entries">The logs are compacted, or have not been read yet.</Empty>
       ) : (
-        <Scroll label="Log tails">
+        <Scroll label="Logs">
           <table class="matrix logs">
             <thead>
               <tr>
                 <th scope="col">Index</th>
                 {indexes.map((index, i) => (
-                  <th scope="col" key={index} class={gapClass(index, i)} title={String(index)}>
-                    {index < 100_000 ? index : `…${String(index).slice(-4)}`}
+                  <th scope="col" key={index} class={gapClass(index, i)}>
+                    {index}
                   </th>
                 ))}
               </tr>
             </thead>
             <tbody>
               {nodes.map((node) => (
-                <tr key={node} class={replicas[node]?.error === undefined ? undefined : "silent"}>
-                  <th scope="row">Node {node}</th>
+                <tr key={node} class={frame.troubles[node] ? "silent" : undefined}>
+                  <th scope="row">{nodeTitle(node)}</th>
                   {indexes.map((index, i) => (
                     <td key={index} class={gapClass(index, i)}>
-                      <Entry raft={replicas[node]?.data?.raft} index={index} />
+                      <Entry replica={frame.replicas[node]} index={index} />
                     </td>
                   ))}
                 </tr>
@@ -81,14 +78,6 @@ export function Logs({ nodes, replicas }: { nodes: number[]; replicas: ByNode<Re
           </table>
         </Scroll>
       )}
-      <ul class="legend">
-        {["applied", "committed", "uncommitted"].map((state) => (
-          <li key={state}>
-            <span class={`cell entry ${state}`} />
-            {state}
-          </li>
-        ))}
-      </ul>
     </Card>
   );
 }

@@ -1,71 +1,28 @@
 // One shard, live. Each replica is asked itself, so both sides of a partition show.
 
 import { useMemo } from "preact/hooks";
-import type { RaftReplica, Replica } from "../../api/types";
-import { type Loaded, useEach } from "../../state/poll";
+import type { Replica } from "../../api/types";
+import { useEach } from "../../state/poll";
 import { navigate } from "../../state/route";
-import { count, duration, optional } from "../../ui/format";
-import { Badge, Card, Empty, Facts, type Option, Select } from "../../ui/widgets";
+import { compareNodes, mainShard, nodeTitle, shardLabel, shardNoun } from "../../state/terms";
+import { capitalize, count, optional } from "../../ui/format";
+import { Empty, Facts, type Option, Select } from "../../ui/widgets";
+import { LAB_KEYSPACES } from "../lab/keyspaces";
 import type { ViewProps } from "../view";
 import { Elections } from "./elections";
+import { Group } from "./group";
 import { Leaderless } from "./leaderless";
-import { Logs } from "./logs";
-import { RoleBadge } from "./role";
 
 const INTERVAL_MS = 400;
 const MAP: Option = ["", "(cluster map)"];
 
-function summaryOf(raft: RaftReplica, progress?: RaftReplica["followers"][number]): string {
-  if (progress?.state === "snapshot") return "Receiving a snapshot from the leader.";
-  if (progress?.match === 0) return "The leader has not heard from it in this term.";
-  if (progress) return `The leader knows that it has index ${count(progress.match)}.`;
-  if (raft.role !== "leader") return "No leader answers this page.";
-  return raft.quiet ? "Idle: it sends no heartbeats." : "Replicating to its followers.";
-}
-
-function ReplicaCard(props: { node: number; loaded?: Loaded<Replica>; leader?: RaftReplica }) {
-  const { data, error, at } = props.loaded ?? {};
-  const raft = data?.raft;
-  const progress = props.leader?.followers.find(({ node }) => node === props.node);
-  const badge =
-    error !== undefined ? <Badge tone="bad">no answer</Badge> : raft && <RoleBadge of={raft} />;
-  return (
-    <Card
-      title={`Node ${props.node}`}
-      aside={badge}
-      class={error === undefined ? `replica ${raft?.role}` : "replica silent"}
-    >
-      {raft ? (
-        <Facts
-          of={{
-            Term: count(raft.term),
-            "Voted for": optional(raft.voted_for, (node) => `Node ${node}`),
-            Leader: optional(raft.leader, (node) => `Node ${node}`),
-            "Last index": count(raft.last),
-            Commit: count(raft.commit),
-            Applied: count(raft.applied),
-          }}
-        />
-      ) : (
-        <Empty title={error !== undefined ? "Not reachable" : data ? "No replica yet" : "Loading…"}>
-          {error}
-        </Empty>
-      )}
-      {raft && (
-        <p class="muted small">
-          {error !== undefined
-            ? `Last seen ${duration(Date.now() - (at ?? 0))} ago.`
-            : summaryOf(raft, progress)}
-        </p>
-      )}
-    </Card>
-  );
-}
-
 export function Raft(props: ViewProps) {
   const { status, members, params } = props;
   const groups = [...status.shards, ...(status.map_group ? [status.map_group] : [])];
-  const shard = groups.find(({ id }) => String(id) === params.shard) ?? groups[0];
+  const shard =
+    groups.find(({ id }) => String(id) === params.shard) ??
+    mainShard(status, LAB_KEYSPACES.raft) ??
+    groups[0];
   const holders = members.filter(({ number }) => shard?.replicas.includes(number));
   const replicas = useEach<Replica>(holders, `/v1/cluster/shards/${shard?.id}`, INTERVAL_MS);
   const pickers = useMemo(() => {
@@ -79,14 +36,14 @@ export function Raft(props: ViewProps) {
           onChange={(name) => open(status.shards.find(({ keyspace }) => keyspace === name)?.id)}
         />
         <Select
-          label="Shard"
+          label={capitalize(shardNoun(shard?.keyspace))}
           value={String(shard?.id)}
           options={
             shard?.id === 0
               ? ["0"]
               : status.shards
                   .filter((one) => one.keyspace === shard?.keyspace)
-                  .map(({ id }) => String(id))
+                  .map(({ id }): Option => [String(id), shardLabel(id)])
           }
           onChange={open}
         />
@@ -94,7 +51,7 @@ export function Raft(props: ViewProps) {
     );
   }, [status, shard]);
   if (!shard) return <Empty title="No shards">The cluster has not formed yet.</Empty>;
-  const nodes = shard.replicas.toSorted((a, b) => a - b);
+  const nodes = shard.replicas.toSorted(compareNodes);
   const engine = status.keyspaces.find(({ name }) => name === shard.keyspace)?.engine ?? "raft";
   // Of two that think they lead, the one with the higher term does.
   const [leader] = shard.replicas
@@ -112,10 +69,10 @@ export function Raft(props: ViewProps) {
             of={{
               Engine: engine,
               ...(engine === "raft" && {
-                Leader: leader ? `Node ${leader.node}` : "none",
-                Term: optional(leader?.term, count),
+                "Leader now": leader ? nodeTitle(leader.node) : "none",
+                "Term now": optional(leader?.term, count),
+                Majority: `${Math.floor(shard.replicas.length / 2) + 1} of ${shard.replicas.length}`,
               }),
-              Majority: `${Math.floor(shard.replicas.length / 2) + 1} of ${shard.replicas.length}`,
             }}
           />
         </div>
@@ -129,12 +86,14 @@ export function Raft(props: ViewProps) {
         />
       ) : (
         <>
-          <div class="grid thirds">
-            {nodes.map((node) => (
-              <ReplicaCard key={node} node={node} loaded={replicas[node]} leader={leader} />
-            ))}
-          </div>
-          <Logs nodes={nodes} replicas={replicas} />
+          <Group
+            key={`group ${shard.id}`}
+            {...props}
+            shard={shard}
+            holders={holders}
+            replicas={replicas}
+            leader={leader}
+          />
           <Elections key={shard.id} nodes={nodes} replicas={replicas} />
         </>
       )}

@@ -1,7 +1,9 @@
-import type { RaftReplica } from "../../api/types";
+import type { Role } from "../../api/types";
 import { Badge } from "../../ui/widgets";
 
-export function RoleBadge({ of }: { of: RaftReplica }) {
+export function RoleBadge({ of }: { of: { role: Role; voter?: boolean } }) {
   const tone = of.role === "leader" ? "accent" : of.role === "follower" ? "plain" : "warn";
-  return <Badge tone={tone}>{of.voter || of.role !== "follower" ? of.role : "learner"}</Badge>;
+  return (
+    <Badge tone={tone}>{of.voter !== false || of.role !== "follower" ? of.role : "learner"}</Badge>
+  );
 }

@@ -6,7 +6,8 @@ import type { ClusterMap, Keyspace, Lags, Shard, Status } from "../../api/types"
 import { type Member, pace } from "../../state/cluster";
 import { fresh, useEach, useLoad } from "../../state/poll";
 import { href } from "../../state/route";
-import { compact, plural } from "../../ui/format";
+import { nodeNoun, nodeTitle, shardLabel, shardNoun, shardTitle } from "../../state/terms";
+import { capitalize, compact, plural } from "../../ui/format";
 import { Card, Check, Empty, Scroll, usePages } from "../../ui/widgets";
 
 const KINDS = {
@@ -74,29 +75,34 @@ export function Matrix(props: {
     members.some(
       (member) => !["leader", "replica", undefined].includes(cellOf(shard, member).kind),
     );
+  const noun = shardNoun(keyspace.name);
+  const title = `${capitalize(nodeNoun())}s by ${noun}s`;
+  const kinds = Object.entries(KINDS).filter(
+    ([kind]) => kind !== "leader" || keyspace.engine === "raft",
+  );
   const all = status.shards.filter((shard) => shard.keyspace === keyspace.name);
   const [shards, pager] = usePages(onlyTroubled ? all.filter(isTroubled) : all, 28);
   return (
     <Card
-      title="Nodes by shards"
+      title={title}
       aside={
         <Check checked={onlyTroubled} onChange={setOnlyTroubled}>
-          Only shards that lag, move or lack a node
+          Only {noun}s that lag, move or lack a {nodeNoun()}
         </Check>
       }
     >
       {shards.length === 0 ? (
         <Empty title="Every shard is in place and up to date" />
       ) : (
-        <Scroll label="Nodes by shards">
+        <Scroll label={title}>
           <table class="matrix">
             <thead>
               <tr>
-                <th scope="col">Shard</th>
+                <th scope="col">{capitalize(noun)}</th>
                 {shards.map(({ id }) => (
                   <th scope="col" key={id}>
-                    <a href={href("raft", { shard: String(id) })} aria-label={`Shard ${id}`}>
-                      {id}
+                    <a href={href("raft", { shard: String(id) })} aria-label={shardTitle(id)}>
+                      {shardLabel(id)}
                     </a>
                   </th>
                 ))}
@@ -105,7 +111,7 @@ export function Matrix(props: {
             <tbody>
               {members.map((member) => (
                 <tr key={member.number}>
-                  <th scope="row">Node {member.number}</th>
+                  <th scope="row">{nodeTitle(member.number)}</th>
                   {shards.map((shard) => (
                     <Cell key={shard.id} {...cellOf(shard, member)} />
                   ))}
@@ -116,7 +122,7 @@ export function Matrix(props: {
         </Scroll>
       )}
       <ul class="legend">
-        {Object.entries(KINDS).map(([kind, [mark, text]]) => (
+        {kinds.map(([kind, [mark, text]]) => (
           <li key={kind}>
             <span class={`cell ${kind}`} aria-hidden="true">
               {mark}

@@ -4,26 +4,24 @@ import { useMemo, useState } from "preact/hooks";
 import { display, toPercent } from "../../api/bytes";
 import { keyspacePath, requestJson } from "../../api/http";
 import type { KeyLocation, Keyspace, Status, Placement as Table } from "../../api/types";
-import { useLoad } from "../../state/poll";
+import { fresh, useLoad } from "../../state/poll";
 import { href } from "../../state/route";
-import { colorOf } from "../../ui/chart";
-import { count, NONE, numbers, optional, plural } from "../../ui/format";
+import {
+  compareNodes,
+  encodingOf,
+  nodeList,
+  nodeTitle,
+  shardNoun,
+  shardTitle,
+} from "../../state/terms";
+import { capitalize, NONE, optional, plural } from "../../ui/format";
 import { Await, Card, Facts, Table as Rows, TextField, usePages } from "../../ui/widgets";
-
-/** Beyond so many ranges, gaps between them would hide the ring. */
-const GAPS_MAX = 300;
+import { type Arc, Ring } from "./ring";
 
 interface Part {
   shard: number;
   share: number;
   ranges: Table["ranges"];
-  path: string;
-}
-
-/** The point at a fraction of the circle, clockwise from the top. */
-function at(fraction: number, radius = 80): string {
-  const angle = fraction * 2 * Math.PI;
-  return `${(radius * Math.sin(angle)).toFixed(2)} ${(-radius * Math.cos(angle)).toFixed(2)}`;
 }
 
 function pointCount({ ranges }: Table): number {
@@ -34,12 +32,8 @@ function partsOf(table: Table): Part[] {
   const total = pointCount(table);
   const parts = new Map<number, Part>();
   for (const range of table.ranges) {
-    const part = parts.get(range.shard) ?? { shard: range.shard, share: 0, ranges: [], path: "" };
-    const from = Number(range.first) / total;
-    const width = (Number(range.last) + 1) / total - from;
-    const to = from + width - (table.ranges.length > GAPS_MAX ? 0 : Math.min(0.003, width / 4));
-    part.path += `M${at(from)}A80 80 0 ${to - from > 0.5 ? 1 : 0} 1 ${at(to)}`;
-    part.share += width;
+    const part = parts.get(range.shard) ?? { shard: range.shard, share: 0, ranges: [] };
+    part.share += (Number(range.last) + 1 - Number(range.first)) / total;
     part.ranges.push(range);
     parts.set(range.shard, part);
   }
@@ -58,85 +52,63 @@ function describe({ ranges }: Part, table: Table): string {
   return table.ranges.length === 1 ? "all keys" : "by hash";
 }
 
-function Ring({ table, parts, found }: { table: Table; parts: Part[]; found?: KeyLocation }) {
-  const fraction = found?.point ? (Number(found.point) + 0.5) / pointCount(table) : undefined;
-  return (
-    <svg
-      class="ring"
-      viewBox="-100 -100 200 200"
-      role="img"
-      aria-label={`${plural(parts.length, "shard")} on a ring`}
-    >
-      {parts.map(({ shard, path }) => (
-        <path
-          key={shard}
-          d={path}
-          stroke={colorOf(shard - 1)}
-          opacity={found && found.shard !== shard ? 0.25 : 1}
-        />
-      ))}
-      {fraction !== undefined && (
-        <path class="marker" d={`M${at(fraction, 62)}L${at(fraction, 98)}`} />
-      )}
-      <text y="2" class="big">
-        {found ? `Shard ${found.shard}` : count(parts.length)}
-      </text>
-      <text y="20">{found ? "has this key" : parts.length === 1 ? "shard" : "shards"}</text>
-    </svg>
-  );
-}
-
-function Parts({ table, status, found }: { table: Table; status: Status; found?: KeyLocation }) {
-  const parts = useMemo(() => partsOf(table), [table]);
+function Parts(props: { keyspace: Keyspace; table: Table; status: Status; found?: KeyLocation }) {
+  const { keyspace, table, status, found } = props;
+  const shards = new Map(status.shards.map((shard) => [shard.id, shard]));
+  const parts = useMemo(() => partsOf(table), [table]).map((part) => ({
+    ...part,
+    replicas: shards.get(part.shard)?.replicas ?? [],
+  }));
+  const isScattered = table.ranges.length > parts.length;
+  if (isScattered) parts.sort((a, b) => a.shard - b.shard);
   const [shown, pager] = usePages(
     parts,
-    8,
+    12,
     parts.findIndex(({ shard }) => shard === found?.shard),
   );
-  const isOrdered = table.placement === "ranges";
+  const isRing = encodingOf(keyspace.name) === "ring";
+  const hasShares = table.placement !== "ranges" || isRing;
+  const hasLeaders = keyspace.engine === "raft";
+  const noun = shardNoun(keyspace.name);
+  const byOwners = (a: Arc, b: Arc) => nodeList(a.replicas).localeCompare(nodeList(b.replicas));
   return (
-    <div class={isOrdered ? "stack" : "placement"}>
-      {isOrdered ? (
-        <div
-          class="ranges"
-          role="img"
-          aria-label={`${plural(parts.length, "range")} of keys in order`}
-        >
-          {table.ranges.map(({ first, shard }) => (
-            <span
-              key={first}
-              style={{
-                background: colorOf(shard - 1),
-                opacity: found && found.shard !== shard ? 0.25 : 1,
-              }}
-            />
-          ))}
-        </div>
-      ) : (
-        <Ring table={table} parts={parts} found={found} />
-      )}
+    <div class="placement">
+      <Ring
+        arcs={isScattered ? parts.toSorted(byOwners) : parts}
+        nodes={status.nodes.map(({ number }) => number).sort(compareNodes)}
+        noun={noun}
+        hasShares={hasShares}
+        found={found}
+      />
       <div class="stack">
         <Rows
           label="Shards"
-          head={["Shard", "Keys", ...(isOrdered ? [] : ["Share"]), "Leader", "Replicas"]}
+          head={[
+            capitalize(noun),
+            "Keys",
+            ...(hasShares ? ["Share"] : []),
+            ...(hasLeaders ? ["Leader"] : []),
+            "Replicas",
+          ]}
         >
-          {shown.map((part) => {
-            const shard = status.shards.find(({ id }) => id === part.shard);
-            return (
-              <tr key={part.shard} class={found?.shard === part.shard ? "selected" : undefined}>
-                <th scope="row">
-                  <span class="dot" style={{ background: colorOf(part.shard - 1) }} />
-                  <a href={href("raft", { shard: String(part.shard) })}>Shard {part.shard}</a>
-                </th>
-                <td>{describe(part, table)}</td>
-                {!isOrdered && <td>{(part.share * 100).toFixed(1)} %</td>}
-                <td>{optional(shard?.leader, (node) => `Node ${node}`)}</td>
-                <td>{shard ? numbers(shard.replicas) : NONE}</td>
-              </tr>
-            );
-          })}
+          {shown.map((part) => (
+            <tr key={part.shard} class={found?.shard === part.shard ? "selected" : undefined}>
+              <th scope="row">
+                <a href={href("raft", { shard: String(part.shard) })}>{shardTitle(part.shard)}</a>
+              </th>
+              <td>{isRing ? "by key mod 256" : describe(part, table)}</td>
+              {hasShares && <td>{(part.share * 100).toFixed(1)} %</td>}
+              {hasLeaders && <td>{optional(shards.get(part.shard)?.leader, nodeTitle)}</td>}
+              <td>{nodeList(part.replicas) || NONE}</td>
+            </tr>
+          ))}
         </Rows>
         {pager}
+        {isScattered && (
+          <p class="muted small">
+            The drawing joins each {noun}'s ranges into one arc, and sorts the arcs by owner.
+          </p>
+        )}
       </div>
     </div>
   );
@@ -155,9 +127,11 @@ export function Placement({
   const revision = `${base} ${status.map_version}`;
   const ask = <T,>(route: string) => requestJson<T>(base, keyspacePath(keyspace.name, route));
   const table = useLoad("placement", () => ask<Table>("placement"), { revision });
+  const encoding = encodingOf(keyspace.name);
+  const locate = encoding ? "/v1/cluster/profile/locate" : keyspacePath(keyspace.name, "locate");
   const location = useLoad(
     key === "" ? null : "location",
-    () => ask<KeyLocation>(`locate?for=${toPercent(key)}`),
+    () => requestJson<KeyLocation>(base, `${locate}?for=${toPercent(key)}`),
     {
       revision: `${revision} ${key}`,
     },
@@ -169,21 +143,23 @@ export function Placement({
         <TextField
           label="Where does a key live?"
           value={key}
-          placeholder="user:42"
+          placeholder={encoding === "ring" ? "137" : encoding ? "pet" : "user:42"}
           onInput={setKey}
         />
         <div role="status">
           {key !== "" && (
-            <Await of={location}>
-              {({ shard, point, replicas }) => (
+            <Await of={{ ...location, data: fresh(location) }}>
+              {({ shard, point, replicas, key: stored = key }) => (
                 <Facts
                   of={{
                     ...(keyspace.placement === "slots" && point !== null && { Slot: point }),
-                    Shard: <a href={href("raft", { shard: String(shard) })}>Shard {shard}</a>,
-                    Leader: optional(leader, (node) => `Node ${node}`),
-                    Replicas: numbers(replicas),
+                    [capitalize(shardNoun(keyspace.name))]: (
+                      <a href={href("raft", { shard: String(shard) })}>{shardTitle(shard)}</a>
+                    ),
+                    ...(keyspace.engine === "raft" && { Leader: optional(leader, nodeTitle) }),
+                    Replicas: nodeList(replicas),
                     Value: (
-                      <a href={href("keys", { keyspace: keyspace.name, key: toPercent(key) })}>
+                      <a href={href("keys", { keyspace: keyspace.name, key: toPercent(stored) })}>
                         Open
                       </a>
                     ),
@@ -195,7 +171,9 @@ export function Placement({
         </div>
       </div>
       <Await of={table}>
-        {(data) => <Parts table={data} status={status} found={location.data} />}
+        {(data) => (
+          <Parts keyspace={keyspace} table={data} status={status} found={fresh(location)} />
+        )}
       </Await>
     </Card>
   );

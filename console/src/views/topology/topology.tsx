@@ -1,16 +1,22 @@
 // The topology of one keyspace: which node has which shard, and which shard has which keys.
 
 import { navigate } from "../../state/route";
-import { count } from "../../ui/format";
+import { shardNoun } from "../../state/terms";
+import { capitalize, count } from "../../ui/format";
 import { Empty, Facts, Select } from "../../ui/widgets";
 import type { ViewProps } from "../view";
 import { Matrix } from "./matrix";
 import { Placement } from "./placement";
 
-export function Topology({ status, base, members, params }: ViewProps) {
+export function Topology({ session, status, base, members, params }: ViewProps) {
   const keyspace =
-    status.keyspaces.find((one) => one.name === params.keyspace) ?? status.keyspaces[0];
+    status.keyspaces.find((one) => one.name === (params.keyspace ?? session.profile?.keyspace)) ??
+    status.keyspaces[0];
   if (!keyspace) return <Empty title="No keyspaces">The cluster has not formed yet.</Empty>;
+  const sizes = status.shards
+    .filter((one) => one.keyspace === keyspace.name)
+    .map(({ replicas }) => replicas.length);
+  const factor = [...new Set([Math.min(...sizes), Math.max(...sizes)])].join(" to ");
   return (
     <>
       <div class="toolbar">
@@ -23,10 +29,10 @@ export function Topology({ status, base, members, params }: ViewProps) {
         <Facts
           of={{
             Engine: keyspace.engine,
-            Shards:
+            [`${capitalize(shardNoun(keyspace.name))}s`]:
               count(keyspace.shards) +
               (keyspace.reshard ? ` → ${count(keyspace.reshard.shards)}` : ""),
-            Replicas: keyspace.rf,
+            Replicas: keyspace.rf === "given" ? factor : keyspace.rf,
             Placement: keyspace.placement,
           }}
         />

@@ -3,6 +3,7 @@
 import { fromPercent } from "../../api/bytes";
 import type { RankedKey, TopKeys } from "../../api/types";
 import { fresh, useEach } from "../../state/poll";
+import { keyName } from "../../state/terms";
 import { count, numbers, size } from "../../ui/format";
 import { Card, Data, Empty, Notice, Table, usePages } from "../../ui/widgets";
 import type { ViewProps } from "../view";
@@ -40,7 +41,7 @@ function Ranking(props: { title: string; aside: string; rows: RankedKey[]; unit:
                   {row.key === null ? (
                     <i class="muted">hidden</i>
                   ) : (
-                    <Data of={fromPercent(row.key)} />
+                    <Data of={keyName(row.keyspace, fromPercent(row.key))} />
                   )}
                   {row.type && <span class="muted"> {row.type}</span>}
                 </td>

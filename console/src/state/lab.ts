@@ -1,0 +1,59 @@
+// The lab of `quorate dev`: its processes, its faults, and the requests that cause them.
+
+import { useState } from "preact/hooks";
+import { requestJson } from "../api/http";
+import type { LabNode, LabState } from "../api/types";
+import type { Member } from "./cluster";
+import { useAction, useLoad } from "./poll";
+
+interface Access {
+  url: string;
+  token: string;
+}
+
+export type Process = LabNode & { member?: Member };
+export type LabControl = ReturnType<typeof useLab>;
+
+/** Kept, because a node must be restartable when none is left to say where the lab is. */
+let access: Access | undefined;
+
+async function askLab(base: string, path: string, method = "GET"): Promise<LabState> {
+  access ??= await requestJson<Access>(base, "/v1/cluster/lab");
+  const headers = { Authorization: `Bearer ${access.token}` };
+  return requestJson<LabState>(access.url, `/v1/lab${path}`, { method, headers });
+}
+
+/** Polls the lab if `isAllowed`, and has it record the Raft group `shard`. */
+export function useLab(isAllowed: boolean, base: string, members: Member[], shard?: number) {
+  const [revision, setRevision] = useState(0);
+  const loaded = useLoad(isAllowed ? "lab" : null, () => askLab(base, ""), {
+    intervalMs: 500,
+    revision,
+  });
+  const { error, run } = useAction();
+  const post = async (path: string) => {
+    await askLab(base, path, "POST");
+    setRevision((old) => old + 1);
+  };
+  useLoad(loaded.data && shard !== undefined ? `record ${shard}` : null, () =>
+    post(`/record/${shard}`),
+  );
+  const processes = (loaded.data?.nodes ?? []).map(
+    (node): Process => ({
+      ...node,
+      // A member that has been down since the asked node started may have no known HTTP address.
+      member: members.findLast(({ addresses }) => addresses.peer === node.peer),
+    }),
+  );
+  return {
+    loaded,
+    processes,
+    error,
+    post,
+    act: (path: string) => run(() => post(path)),
+    processOf: (node: number) => processes.find(({ member }) => member?.number === node),
+    /** Turns the lab's process numbers into member numbers. */
+    membersOf: (numbers: number[]) =>
+      numbers.flatMap((number) => processes[number - 1]?.member?.number ?? []),
+  };
+}

@@ -1,0 +1,107 @@
+// Merges the nodes' records and the lab's faults into the steps of a replay. The processes share
+// one machine's monotonic clock, so sorting by time puts each cause before its effects.
+
+import type {
+  LabState,
+  LogEntry,
+  RaftState,
+  Trace,
+  TraceEvent,
+  TraceMessage,
+} from "../../api/types";
+import { nodeTitle } from "../../state/terms";
+import { faultSentence, sentenceOf } from "./sentences";
+
+/** A write or an election this soon after another incident is part of it. */
+const INCIDENT_US = 2_000_000;
+
+/** The group at one moment, live or replayed. */
+export interface Frame {
+  replicas: Record<number, (RaftState & { log: LogEntry[]; voter?: boolean }) | undefined>;
+  troubles: Record<number, string | undefined>; // Why a node takes no part, such as "killed".
+  cutLinks: number[][];
+}
+
+export interface Step extends Frame {
+  atUs: number;
+  text: string;
+  node?: number;
+  message?: TraceMessage & { hasArrived: boolean };
+  beginsIncident: boolean;
+}
+
+type MembersOf = (processes: number[]) => number[];
+
+export function troublesOf(states: string[], membersOf: MembersOf): Frame["troubles"] {
+  return Object.fromEntries(
+    states.flatMap((state, i) =>
+      state === "running" ? [] : membersOf([i + 1]).map((node) => [node, state]),
+    ),
+  );
+}
+
+/** An index and a term identify an entry on all nodes. */
+function logOf({ tail, last }: TraceEvent["state"], entries: Map<string, LogEntry>): LogEntry[] {
+  return tail.map((term, i) => {
+    const index = last - tail.length + 1 + i;
+    return entries.get(`${index} ${term}`) ?? { index, term };
+  });
+}
+
+function hasProgressed(a: RaftState, b: RaftState): boolean {
+  return a.term !== b.term || a.leader !== b.leader || a.commit !== b.commit || a.last !== b.last;
+}
+
+/** A sentence that repeats without progress, as in a cut-off node's campaigns, is shown once. */
+export function stepsOf(
+  traces: Map<number, Trace>,
+  faults: LabState["faults"],
+  membersOf: MembersOf,
+): Step[] {
+  const entries = new Map(
+    [...traces.values()].flatMap((trace) =>
+      trace.entries.map((entry) => [`${entry.index} ${entry.term}`, entry] as const),
+    ),
+  );
+  const events = [...traces].flatMap(([node, trace]) =>
+    trace.events.map((event, i) => ({ ...event, node, previous: trace.events[i - 1] })),
+  );
+  const steps: Step[] = [];
+  const told = new Set<string>();
+  let frame: Frame = { replicas: {}, troubles: {}, cutLinks: [] };
+  let incidentUs = -Infinity;
+  for (const item of [...events, ...faults].sort((a, b) => a.at_us - b.at_us)) {
+    const atUs = item.at_us;
+    if ("action" in item) {
+      frame = {
+        ...frame,
+        troubles: troublesOf(item.states, membersOf),
+        cutLinks: item.cut_links.map(membersOf),
+      };
+      told.clear();
+      incidentUs = atUs;
+      const text = faultSentence(item.action, membersOf(item.nodes));
+      if (steps.length > 0) steps.push({ ...frame, atUs, text, beginsIncident: true });
+      continue;
+    }
+    const { node, state, cause, previous } = item;
+    const log = logOf(state, entries);
+    const troubles = cause === "start" ? { ...frame.troubles, [node]: undefined } : frame.troubles;
+    frame = { ...frame, troubles, replicas: { ...frame.replicas, [node]: { ...state, log } } };
+    const before = previous?.sequence === item.sequence - 1 ? previous.state : state;
+    const hasGap = before === state && cause !== "start";
+    const text = hasGap
+      ? `${nodeTitle(node)} is a ${state.role} in term ${state.term}; its record no longer has the events before this.`
+      : sentenceOf({ ...item, before, log });
+    if (before === state || hasProgressed(before, state)) told.clear();
+    if (told.has(text)) continue;
+    told.add(text);
+    const isIncident = cause === "local" || (cause === "timeout" && before.leader !== null);
+    const beginsIncident = steps.length === 0 || (isIncident && atUs - incidentUs > INCIDENT_US);
+    if (beginsIncident && isIncident) incidentUs = atUs;
+    const message =
+      item.message && !hasGap ? { ...item.message, hasArrived: cause === "receive" } : undefined;
+    steps.push({ ...frame, atUs, text, node, message, beginsIncident });
+  }
+  return steps;
+}
