@@ -25,6 +25,8 @@
 #include "front/http/http_answer.h"
 #include "node/control/health/local_status.h"
 
+#include <stdio.h>
+
 /* Clients are answered after 15 s at the latest. */
 #define ANSWER_MS 14000
 /* And then nobody waits. */
@@ -38,6 +40,7 @@ struct view_change {
     struct http_session *http; /* Who waits for the answer; NULL = nobody any more. */
     bool is_add;
     node_id node;
+    char peer[NODE_ADDRESS_SIZE_MAX];
     uint64_t named_at_ms;
     uint64_t answer_at_ms;
     unsigned tries;
@@ -144,6 +147,19 @@ static bool let_go(const struct view_change *change, struct partitioning *partit
            partitioning_remove(partitions, change->node);
 }
 
+/* A client names an address, so a node that has restarted empty there leaves too. Once the client
+ * has its answer and the old node has left, a newcomer may be one that was added again. */
+static void follow_empty_restart(struct view_change *change, const struct partitioning *partitions)
+{
+    const struct cluster_map *map = node_map(change->front->node->ctx);
+    const struct cluster_node *last = cluster_map_node_by_peer(map, bytes_of_text(change->peer));
+    uint16_t number = 0;
+    if (!change->is_add && last != NULL && !partitioning_find(partitions, change->node, &number) &&
+        (change->http != NULL || cluster_map_node(map, change->node) != NULL)) {
+        change->node = last->id;
+    }
+}
+
 /* The next wish, from the map as it is now. False: all is as it should be. */
 static bool seat_next(struct view_change *change, struct partitioning *out_partitions)
 {
@@ -152,6 +168,7 @@ static bool seat_next(struct view_change *change, struct partitioning *out_parti
         return false;
     }
     out_partitions->vacated = change->vacated;
+    follow_empty_restart(change, out_partitions);
     const bool is_in = partitioning_find(out_partitions, change->node, &number);
     if (change->is_add && !is_in && partitioning_add(out_partitions, change->node)) {
         seat(change, out_partitions, NODE_NONE);
@@ -333,6 +350,7 @@ static void start(struct http_session *http, bool is_add, node_id node, const ch
                                    .node = node,
                                    .named_at_ms = now_ms(front),
                                    .answer_at_ms = now_ms(front) + ANSWER_MS};
+    (void)snprintf(change->peer, sizeof change->peer, "%s", peer);
     front->view_change = change;
     http_await(http, &change->task);
     if (is_add && node == NODE_NONE) {

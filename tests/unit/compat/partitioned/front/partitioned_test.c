@@ -278,6 +278,20 @@ TEST(a_change_goes_on_when_its_client_has_left)
     bench_free(bench);
 }
 
+TEST(a_node_that_restarts_empty_during_its_removal_leaves_too)
+{
+    struct bench *bench = nodes(4);
+    ask(bench, "PUT /kvs/view_update", "ip_port=n4:8080&type=remove");
+    bench->node.map->nodes[3].id = 5;
+    bench->node.map->nodes[3].state = CLUSTER_NODE_NORMAL;
+    end_wish(Q_OK, "");
+    EXPECT(wish != NULL && wish->leaving == 5);
+    bench->node.map->node_count = 3;
+    end_wish(Q_OK, "");
+    EXPECT(answered(bench, 200, "{\"msg\":\"success\",\"number_of_partitions\":2}"));
+    bench_free(bench);
+}
+
 TEST(the_view_stays_without_a_quorum)
 {
     struct bench *bench = nodes(3);
@@ -316,5 +330,6 @@ TEST_MAIN(CASE(a_key_is_missing_when_all_who_can_be_reached_lack_it),
           CASE(a_node_leaves_its_partition_before_others_move),
           CASE(what_takes_too_long_is_said_and_goes_on_until_another_change),
           CASE(a_change_goes_on_when_its_client_has_left),
+          CASE(a_node_that_restarts_empty_during_its_removal_leaves_too),
           CASE(the_view_stays_without_a_quorum),
           CASE(partitions_are_told_by_their_nodes_addresses_for_clients))
