@@ -2,6 +2,7 @@
 
 #include "base/err.h"
 #include "base/os/heap.h"
+#include "core/cluster/planner/last_replica.h"
 #include "node/context/context.h"
 #include "node/context/whole_file.h"
 #include "node/control/state.h"
@@ -66,21 +67,16 @@ static bool may_hold_unique_writes(const struct leaderless_replica *replica, boo
                                  has_resharded(map, life->filled, UINT64_MAX));
 }
 
-/* A node that is still a member goes on while any leaderless shard needs it. */
 static bool loses_data(const struct control *control, bool is_member)
 {
-    bool loses = false;
     for (size_t i = 0; i < groups_route_count(control->groups); i++) {
         const struct leaderless_replica *replica = groups_route_at(control->groups, i)->leaderless;
-        if (replica == NULL) {
-            continue;
+        if (replica != NULL && !(is_member && groups_keeps_replica(control->ctx, replica->group)) &&
+            may_hold_unique_writes(replica, !is_member)) {
+            return true;
         }
-        if (is_member && groups_keeps_replica(control->ctx, replica->group)) {
-            return false;
-        }
-        loses = loses || may_hold_unique_writes(replica, !is_member);
     }
-    return loses;
+    return false;
 }
 
 /* ---- the interface ---- */
@@ -122,8 +118,10 @@ bool removal_follow_map(struct control *control)
     struct node_context *ctx = control->ctx;
     const struct cluster_node *self = cluster_map_node(ctx->view.map, ctx->self);
     const bool is_member = self != NULL && self->nonce == ctx->identity.nonce;
-    /* A shard can drop a silent node long before it has left the map. */
-    if (is_member && !(ctx->options.starts_over && self->state == CLUSTER_NODE_REMOVING)) {
+    /* A shard can drop a silent node long before it has left the map. The node then stops early,
+     * unless another shard needs it for its last replica. */
+    if (is_member && !(ctx->options.starts_over && self->state == CLUSTER_NODE_REMOVING &&
+                       !last_replica_is_held_by(ctx->view.map, self, NULL))) {
         return false;
     }
     const bool keeps_data = loses_data(control, is_member);
