@@ -268,6 +268,45 @@ bool blocking_limit_entries(const struct blocking *blocking, struct bytes reply,
     return has_entries;
 }
 
+/* Reads one stream of an XREAD reply. `out_entries` are its encoded entries, without their count.
+ */
+static bool read_stream_part(struct reader *r, struct bytes *out_key, struct bytes *out_entries)
+{
+    struct reply_item key;
+    struct reply_item item;
+    if (!reply_read(r, &item) || !reply_read(r, &key) || !reply_read(r, &item)) {
+        return false;
+    }
+    const uint8_t *start = r->at;
+    for (uint64_t left = reply_child_count(&item); left > 0 && reply_read(r, &item); left--) {
+        left += reply_child_count(&item);
+    }
+    *out_key = key.bytes;
+    *out_entries = bytes_of(start, (size_t)(r->at - start));
+    return true;
+}
+
+bool blocking_has_entries(struct bytes reply, struct bytes part)
+{
+    struct reader r = reader_of(reply);
+    struct reader wanted = reader_of(part);
+    struct reply_item item;
+    struct bytes wanted_key;
+    struct bytes wanted_entries;
+    if (!reply_read(&r, &item) || item.kind != REPLY_ENTRIES || !reply_read(&wanted, &item) ||
+        !read_stream_part(&wanted, &wanted_key, &wanted_entries)) {
+        return false;
+    }
+    struct bytes key;
+    struct bytes entries;
+    while (read_stream_part(&r, &key, &entries)) {
+        if (bytes_equal(key, wanted_key)) {
+            return bytes_has_prefix(entries, wanted_entries);
+        }
+    }
+    return false;
+}
+
 bool blocking_found_nothing(struct bytes reply)
 {
     return reply.size > 0 && (reply.data[0] == REPLY_NIL || reply.data[0] == REPLY_NIL_ARRAY);

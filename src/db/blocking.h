@@ -75,6 +75,9 @@ struct request blocking_stream_read(struct bytes key,
 /* Appends the reply of such an XREAD, cut to the COUNT of the blocked one. False if it is
  * malformed. */
 bool blocking_limit_entries(const struct blocking *blocking, struct bytes reply, struct buf *out);
+/* `part` is an XREAD reply with one stream. Whether `reply` is an XREAD reply in which that stream
+ * begins with the same entries. */
+bool blocking_has_entries(struct bytes reply, struct bytes part);
 /* The non-blocking form has replied that nothing is there. */
 bool blocking_found_nothing(struct bytes reply);
 /* A reply to the condition shows a key with a supply. */

@@ -8,6 +8,8 @@
 #include "core/hlc/hlc.h"
 #include "db/collection/rows.h"
 #include "db/cross_shard/workspace_private.h"
+#include "db/machine/notify.h"
+#include "db/reply_outcome.h"
 #include "db/transaction.h"
 
 /* A run takes no further member after so much script time, so many elements gone through, or so
@@ -33,6 +35,7 @@ void workspace_group_deinit(struct workspace_group *group)
         buf_deinit(&group->members[i].reply);
     }
     member_ids_clear(group);
+    buf_deinit(&group->streams);
     heap_free(group->members);
 }
 
@@ -147,6 +150,15 @@ static void keep_result(struct group_run *run,
     run->reply_bytes += buf_size(&member->reply);
 }
 
+/* Leaves this member and all later ones to the next group. */
+static void end_before(struct workspace_group *group, struct workspace_member *member)
+{
+    for (; member < group->members + group->member_count; member++) {
+        member->state = member->state == MEMBER_INCLUDED ? MEMBER_DEFERRED : member->state;
+    }
+    group->must_rerun = true;
+}
+
 /* A member that meets a limit may owe that to the rows of the others, and undoing a script undoes
  * them too. So such a member is expelled, and the others run again. */
 static void run_member(struct group_run *run, struct workspace_member *member)
@@ -164,6 +176,7 @@ static void run_member(struct group_run *run, struct workspace_member *member)
     const uint64_t held_ms = machine->meta.layout.expiry_held_ms;
     request.flags &= ~(uint32_t)REQUEST_PACK_ID;
     group->running = member;
+    const size_t first_event = notify_begin(machine);
     const int err = execute_member(run, &request);
     keep_result(run, member, &request);
     const bool needs_all_shards = run->evaluation->is_turned_away ||
@@ -177,10 +190,21 @@ static void run_member(struct group_run *run, struct workspace_member *member)
         Q_MARK(GROUP_MEMBER_EXPELLED);
         member->state = MEMBER_EXPELLED;
         group->must_rerun = true;
+    } else if (!has_missed && !group->must_rerun &&
+               member_hides_entries(workspace, machine, first_event)) {
+        end_before(group, member);
     }
     run->evaluation->is_turned_away = false;
     run->err = run->err == Q_OK ? err : run->err;
     run->is_full = is_slow || is_full(run);
+}
+
+/* The error of a command that has run, such as WRONGTYPE, halts no pipeline. */
+static bool stops_followers(const struct workspace_member *member)
+{
+    const enum reply_outcome outcome = reply_outcome_of(buf_bytes(&member->reply));
+    const bool is_refused = outcome != REPLY_OUTCOME_DONE && outcome != REPLY_OUTCOME_FAILED;
+    return member->state != MEMBER_INCLUDED || (member->halts && is_refused);
 }
 
 int workspace_group_execute(struct workspace *workspace, struct evaluation *evaluation)
@@ -190,9 +214,10 @@ int workspace_group_execute(struct workspace *workspace, struct evaluation *eval
         .workspace = workspace, .evaluation = evaluation, .used.slice = evaluation->usage.slice};
     Q_CHECK(!group->members[0].follows);
     group->run_count++;
+    buf_clear(&group->streams);
     for (size_t at = 0; workspace_next_request(workspace, &at);) {
         struct workspace_member *member = &group->members[at - 1];
-        const bool would_overtake = member->follows && member[-1].state != MEMBER_INCLUDED;
+        const bool would_overtake = member->follows && stops_followers(member - 1);
         if (run.is_full && group->must_rerun && group->run_count <= RUNS_MAX) {
             break; /* Deferred members would have to wait for the expelled one. */
         }

@@ -18,6 +18,7 @@ struct workspace_member {
     /* In. */
     struct bytes request; /* Encoded; borrowed. */
     bool follows;         /* It is left out if the member before it is. */
+    bool halts;           /* Its followers are also left out if it is refused. */
     bool is_withdrawn;    /* May be set at any time: later runs leave the member out. */
 
     /* Out. */
@@ -40,7 +41,8 @@ struct workspace_group {
     bool needs_checks; /* A member has a request id, or watches an absent key. */
     uint32_t run_count;
     const struct workspace_member *running;
-    struct buf ids; /* struct member_id. */
+    struct buf ids;     /* struct member_id. */
+    struct buf streams; /* struct new_entries of the run, by the number of the key. */
 };
 
 /* A place where a shard may remember a member's request id. */
@@ -71,6 +73,10 @@ bool workspace_next_request(struct workspace *workspace, size_t *at);
 void workspace_group_begin(struct workspace *workspace);
 /* Runs the members. Q_OK, or the error of the first one that failed. */
 int workspace_group_execute(struct workspace *workspace, struct evaluation *evaluation);
+
+/* Call it after each member, with what notify_begin returned before it. True if the member has
+ * removed a stream entry that an earlier member added. */
+bool member_hides_entries(struct workspace *workspace, struct machine *machine, size_t first_event);
 
 void member_ids_add(struct workspace *workspace,
                     struct workspace_member *member,

@@ -21,7 +21,8 @@ enum {
     EVENT_CHANGED,
     EVENT_COPY_TO,
     EVENT_RESTORE,
-    EVENT_MOVE_FROM = 63
+    EVENT_MOVE_FROM = 63,
+    EVENT_MOVE_TO
 };
 
 static const struct event {
@@ -171,6 +172,23 @@ char event_class(struct bytes name)
 {
     const uint8_t event = find_event(name);
     return EVENTS[event != EVENT_NONE ? event : EVENT_CHANGED].class;
+}
+
+void stream_events_add(struct stream_events *sum, event_list events)
+{
+    for (; events != 0; events >>= 8) {
+        const uint8_t event = (uint8_t)events;
+        const char *name = event_name(events);
+        if (EVENTS[event].class == 't') {
+            sum->add_count += strcmp(name, "xadd") == 0;
+            sum->may_remove |= strcmp(name, "xdel") == 0 || strcmp(name, "xtrim") == 0;
+        } else if (event != EVENT_NEW && event != EVENT_EXPIRE && event != EVENT_PERSIST) {
+            sum->may_remove = true;
+            sum->replaces_key = true;
+            sum->may_import |= event == EVENT_RENAME_TO || event == EVENT_COPY_TO ||
+                               event == EVENT_RESTORE || event == EVENT_MOVE_TO;
+        }
+    }
 }
 
 /* ---- records ---- */

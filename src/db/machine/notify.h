@@ -68,4 +68,14 @@ const char *event_name(event_list events);
 /* The event's flag in notify-keyspace-events; 'g' for an unknown name. */
 char event_class(struct bytes name);
 
+/* What the events of a key mean for the entries of a stream there. */
+struct stream_events {
+    uint64_t add_count;
+    bool may_remove;
+    bool replaces_key; /* It was deleted or overwritten. Implies may_remove. */
+    bool may_import;   /* It got a whole value, by RENAME, COPY, MOVE or RESTORE. */
+};
+
+void stream_events_add(struct stream_events *sum, event_list events);
+
 #endif

@@ -178,14 +178,14 @@ static bool apply_entries(struct replica *replica, raft_index first, raft_index 
             return stop_at(replica, i, &entry, err);
         }
         changes_note(replica, i);
-        if (is_long) {
-            replica->machine.notifications = groups->change_memory.notifications;
-        }
         const struct bytes replies = buf_bytes(&groups->replies);
         const struct bytes reply = bytes_of(replies.data + start, replies.size - start);
         outcomes_note(replica, i, &entry, time_before, reply);
         recent_messages_note(replica, &entry, reply);
         groups->events.entry_applied(groups->events.owner, replica, i, entry.term, start);
+        if (is_long) {
+            replica->machine.notifications = groups->change_memory.notifications;
+        }
         const bool is_full = groups->replies.capacity > batch_max(groups, APPLY_REPLIES_MAX) ||
                              replica->machine.overlay.bytes > batch_max(groups, APPLY_WRITES_MAX);
         const bool is_checksum = checksum_is_entry(&entry);

@@ -3,6 +3,7 @@
 
 #include "base/os/heap.h"
 #include "db/machine/layout.h"
+#include "db/machine/notify.h"
 #include "node/context/context.h"
 #include "node/links/peers.h"
 #include "node/links/relay.h"
@@ -54,6 +55,12 @@ void waits_tick_within(struct router *router, uint64_t delay_ms)
 void waits_send(struct router *router, node_id to, const struct wait_message *message)
 {
     if (to == router->ctx->self) {
+        /* The reply to a local attempt does not queue behind the loopback. */
+        struct waiter *reader =
+            message->kind == WAIT_MISSED ? waiter_find(router, message->waiter) : NULL;
+        if (reader != NULL) {
+            waiter_keep_missed(reader, message->reply);
+        }
         struct buf *out = &waits_of(router)->loopback;
         const size_t start = buf_size(out);
         buf_append_uint(out, 0, 4);
@@ -156,6 +163,18 @@ void blocking_entry_due(struct router *router,
     }
 }
 
+static void report_removals(struct waits *waits, const struct replica *replica)
+{
+    struct notification next;
+    for (struct reader r = notifications_taken(&replica->machine); notification_read(&r, &next);) {
+        struct stream_events events = {0};
+        stream_events_add(&events, next.events);
+        if (events.may_remove) {
+            queues_entries_removed(waits, replica->group, next.key);
+        }
+    }
+}
+
 void blocking_entry_applied(struct router *router, struct replica *replica, raft_index index)
 {
     struct waits *waits = router->waits;
@@ -165,9 +184,13 @@ void blocking_entry_applied(struct router *router, struct replica *replica, raft
     if (waits == NULL || replica->raft.role != RAFT_LEADER || list_is_empty(&waits->all_sessions)) {
         return;
     }
+    bool has_readers = false;
     struct machine_change change;
     for (size_t at = 0; machine_next_change(&replica->machine, &at, &change);) {
-        queues_key_changed(waits, replica->group, change.key);
+        has_readers |= queues_key_changed(waits, replica->group, change.key);
+    }
+    if (has_readers) {
+        report_removals(waits, replica);
     }
     if (machine_has_flushed(&replica->machine)) {
         queues_all_changed(waits, replica->group);

@@ -27,8 +27,9 @@ enum wait_message_kind {
     WAIT_MOVED = 7, /* A key of the waiter is not in this shard; it is not registered. */
     WAIT_PONG = 8,
     WAIT_RESET = 9, /* The epoch is over. Its number means nothing. */
-    /* In place of QUEUED, to a stream reader whose attempt found nothing: the entries that woke it,
-     * which have been deleted since. Also before MOVED, and at the end of a session. */
+    /* To a stream reader: the entries that woke it. Sent as soon as the stream may have lost any,
+     * in place of QUEUED after an attempt that found nothing, before MOVED, and at the end of a
+     * session. */
     WAIT_MISSED = 10
 };
 

@@ -53,6 +53,7 @@ struct wait_entry {
     int64_t demand;
     uint32_t place_count;
     bool is_awaited;
+    bool is_captured_sent;
     struct wait_place places[];
 };
 
@@ -147,8 +148,44 @@ static void dequeue(struct wait_place *place)
     }
 }
 
-void queues_key_changed(struct waits *waits, group_id group, struct bytes key)
+/* False if nothing was captured. */
+static bool send_captured(struct wait_entry *entry)
 {
+    if (entry->captured == NULL) {
+        return false;
+    }
+    entry->is_captured_sent = true;
+    Q_MARK(WAITER_MISSED_ENTRIES);
+    session_tell(entry->session, (struct wait_message){.kind = WAIT_MISSED,
+                                                       .waiter = entry->waiter,
+                                                       .reply = payload_bytes(entry->captured)});
+    return true;
+}
+
+static void send_all_captured(struct wait_queue *queue)
+{
+    for (struct list *link = queue->places.next;
+         queue->kind == WAIT_STREAM && link != &queue->places; link = link->next) {
+        if (!place_at(link)->entry->is_captured_sent) {
+            (void)send_captured(place_at(link)->entry); /* Others are owed nothing. */
+        }
+    }
+}
+
+void queues_entries_removed(struct waits *waits, group_id group, struct bytes key)
+{
+    for (struct hash_entry *link = hash_table_chain(&waits->queues, hash_bytes(key)); link != NULL;
+         link = link->next) {
+        struct wait_queue *queue = LIST_ITEM(link, struct wait_queue, bucket_link);
+        if (queue->group == group && bytes_equal(queue->key, key)) {
+            send_all_captured(queue);
+        }
+    }
+}
+
+bool queues_key_changed(struct waits *waits, group_id group, struct bytes key)
+{
+    bool has_readers = false;
     for (struct hash_entry *link = hash_table_chain(&waits->queues, hash_bytes(key)); link != NULL;
          link = link->next) {
         struct wait_queue *queue = LIST_ITEM(link, struct wait_queue, bucket_link);
@@ -157,7 +194,9 @@ void queues_key_changed(struct waits *waits, group_id group, struct bytes key)
         }
         mark_changed(waits, queue);
         mark_uncaptured(waits, queue);
+        has_readers |= queue->kind == WAIT_STREAM;
     }
+    return has_readers;
 }
 
 void queues_all_changed(struct waits *waits, group_id group)
@@ -168,6 +207,7 @@ void queues_all_changed(struct waits *waits, group_id group)
             struct wait_queue *queue = LIST_ITEM(link, struct wait_queue, bucket_link);
             if (queue->group == group) {
                 mark_changed(waits, queue);
+                send_all_captured(queue);
             }
         }
     }
@@ -449,19 +489,6 @@ static void begin_capture(const struct replica *replica,
         entry->captured = keep_entries(&reply);
         mark_uncaptured(waits_of(router), queue);
     }
-}
-
-/* False if nothing was captured. */
-static bool send_captured(const struct wait_entry *entry)
-{
-    if (entry->captured == NULL) {
-        return false;
-    }
-    Q_MARK(WAITER_MISSED_ENTRIES);
-    session_tell(entry->session, (struct wait_message){.kind = WAIT_MISSED,
-                                                       .waiter = entry->waiter,
-                                                       .reply = payload_bytes(entry->captured)});
-    return true;
 }
 
 /* Removes a waiter that has not left, and so may come back. */

@@ -46,7 +46,11 @@ void queues_leave(struct wait_session *session, uint64_t waiter);
 void queues_leave_all(struct wait_session *session);
 /* Sends away the waiters whose keys the shard no longer has. */
 void queues_drop_moved(struct wait_session *session);
-void queues_key_changed(struct waits *waits, group_id group, struct bytes key);
+/* The stream may have lost entries. Sends its readers what was captured for them, ahead of the
+ * replies to their attempts. */
+void queues_entries_removed(struct waits *waits, group_id group, struct bytes key);
+/* Returns whether an XREAD waits for the key. */
+bool queues_key_changed(struct waits *waits, group_id group, struct bytes key);
 void queues_all_changed(struct waits *waits, group_id group);
 /* Before entry `index` is applied: keeps what has arrived for stream readers, in case it is deleted
  * before their attempts. */

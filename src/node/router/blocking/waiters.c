@@ -81,6 +81,7 @@ static void waiter_free(struct waiter *waiter)
 {
     blocking_deinit(&waiter->blocking);
     buf_deinit(&waiter->last_reply);
+    buf_deinit(&waiter->missed);
     heap_free(waiter->children);
     heap_free(waiter);
 }
@@ -91,6 +92,16 @@ static void finish(struct waiter *waiter, struct bytes reply)
     detach(waiter);
     request->done(request, reply);
     waiter_free(waiter);
+}
+
+/* For a reply that has not passed through the client's pipeline, which an error may halt. */
+static void interrupt(struct waiter *waiter, struct bytes reply)
+{
+    const enum reply_outcome outcome = reply_outcome_of(reply);
+    if (outcome != REPLY_OUTCOME_DONE && waiter->request->pipeline != NULL) {
+        pipeline_note_outcome(waiter->request->pipeline, outcome);
+    }
+    finish(waiter, reply);
 }
 
 static void time_out(struct waiter *waiter)
@@ -125,7 +136,7 @@ bool router_unblock(struct router *router, struct node_request *request, struct 
     if (waiter->state == WAITER_TRYING) {
         buf_append(&waiter->last_reply, reply);
     } else {
-        finish(waiter, reply);
+        interrupt(waiter, reply);
     }
     return true;
 }
@@ -388,7 +399,7 @@ static void take_nothing(struct waiter *waiter)
 {
     waiter->is_new = false;
     if (buf_size(&waiter->last_reply) > 0) {
-        finish(waiter, buf_bytes(&waiter->last_reply));
+        interrupt(waiter, buf_bytes(&waiter->last_reply));
     } else if (waiter->is_overdue && !timer_is_set(&waiter->timer)) {
         time_out(waiter);
     } else {
@@ -400,7 +411,7 @@ static void take_nothing(struct waiter *waiter)
 static void take_look(struct waiter *parent, struct bytes reply)
 {
     if (buf_size(&parent->last_reply) > 0) {
-        finish(parent, buf_bytes(&parent->last_reply));
+        interrupt(parent, buf_bytes(&parent->last_reply));
     } else if (!condition_holds(reply)) {
         attempt(parent, (uint32_t)(parent->granted - parent->children));
     } else if (++parent->deferrals % DEFERRALS_MAX == 0) {
@@ -419,9 +430,12 @@ static void on_step(struct node_request *step, struct bytes reply)
     const bool has_failed = reply_outcome_of(reply) != REPLY_OUTCOME_DONE;
     const bool has_looked = waiter->is_looking;
     waiter->is_looking = false;
-    if (waiter->parent != NULL && has_failed && waiter->parent->state != WAITER_TRYING &&
-        !can_outlast(waiter->parent, reply)) {
-        finish(waiter->parent, reply);
+    const struct bytes missed = buf_bytes(&waiter->missed);
+    if (missed.size > 0 && !blocking_has_entries(reply, missed)) {
+        finish(waiter, missed);
+    } else if (waiter->parent != NULL && has_failed && waiter->parent->state != WAITER_TRYING &&
+               !can_outlast(waiter->parent, reply)) {
+        interrupt(waiter->parent, reply);
     } else if (waiter->parent != NULL
                    ? has_failed
                    : can_outlast(waiter, reply) && waiter->state == WAITER_LOCATING) {
@@ -519,23 +533,39 @@ void waiter_granted(struct waiter *waiter, uint32_t key)
 
 void waiter_blocked(struct waiter *waiter)
 {
+    if (waiter->parent != NULL && !waiter->is_blocked) {
+        waiter->is_blocked = true;
+        waiter->parent->blocked_children++;
+    }
     waiter = root_of(waiter);
-    if (!waiter->is_blocked) {
+    /* A blocked XREAD is owed each new entry, which a leader can keep only once it knows the
+     * reader. */
+    const bool is_registering = waiter->blocking.condition.a == WAIT_STREAM &&
+                                waiter->blocked_children < child_count(waiter);
+    if (!waiter->is_blocked && !is_registering) {
         waiter->is_blocked = true;
         registration_schedule(waiter);
         waiter->request->blocked(waiter->request);
     }
 }
 
+void waiter_keep_missed(struct waiter *waiter, struct bytes reply)
+{
+    waiter = root_of(waiter);
+    if (waiter->blocking.condition.a == WAIT_STREAM && buf_size(&waiter->missed) == 0 &&
+        !blocking_limit_entries(&waiter->blocking, reply, &waiter->missed)) {
+        buf_clear(&waiter->missed);
+    }
+}
+
 void waiter_missed(struct waiter *waiter, struct bytes reply)
 {
-    struct buf limited = {0};
+    waiter_keep_missed(waiter, reply);
     waiter = root_of(waiter);
-    if (waiter->blocking.condition.a == WAIT_STREAM &&
-        blocking_limit_entries(&waiter->blocking, reply, &limited)) {
-        finish(waiter, buf_bytes(&limited));
+    /* An attempt may still find these entries, together with those of its other streams. */
+    if (buf_size(&waiter->missed) > 0 && waiter->state != WAITER_TRYING) {
+        finish(waiter, buf_bytes(&waiter->missed));
     }
-    buf_deinit(&limited);
 }
 
 void waiter_cut_off(struct waiter *waiter)

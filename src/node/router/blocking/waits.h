@@ -56,16 +56,18 @@ struct waiter {
     struct waiter *parent;
     struct waiter *granted; /* The child for which the attempt is under way; NULL = none. */
     struct buf last_reply;  /* Of router_unblock, while an attempt is under way. */
+    struct buf missed;      /* The reply from the first WAIT_MISSED; empty = none has come. */
     uint64_t id;
     uint64_t began_ms;
     struct timer timer;
     enum waiter_state state;
+    uint32_t blocked_children;
     uint8_t deferrals; /* Grants that a parent has given back in favour of an earlier key. */
     bool is_looking;   /* A parent that is TRYING reads the keys before the granted one. */
     bool must_try_all; /* A parent that has tried its first key only. */
     bool is_new;       /* No leader has queued or granted it so far. */
     bool must_follow;  /* A stream reader that waits for its connection's earlier commands. */
-    bool is_blocked;   /* The client's request has been told so. */
+    bool is_blocked;   /* The client's request, or a child's parent, has been told so. */
     bool is_expired;   /* Its time is up, ... */
     bool is_overdue;   /* ... but there was an element: it ends with its next attempt. */
 };
@@ -102,6 +104,8 @@ struct waiter *waiter_find(struct router *router, uint64_t id);
 void waiter_granted(struct waiter *waiter, uint32_t key);
 /* It will not be served at once. The last call on it: its client may end it. */
 void waiter_blocked(struct waiter *waiter);
+/* Keeps the reply of a WAIT_MISSED for the end of its next step. Calls nobody back. */
+void waiter_keep_missed(struct waiter *waiter, struct bytes reply);
 /* WAIT_MISSED. The last call on it. */
 void waiter_missed(struct waiter *waiter, struct bytes reply);
 /* No leader has answered for a request timeout: it ends with an error. */

@@ -522,7 +522,8 @@ static struct member_order order_of(const struct node_context *ctx, struct node_
                   .owner = request},
         .decoded = &request->request,
         .renewal_ms = request->timeout_ms == 0 ? ctx->options.request_timeout_ms : 0,
-        .has_undeclared_keys = request->turned_away > 0};
+        .has_undeclared_keys = request->turned_away > 0,
+        .halts = request->pipeline != NULL && request->pipeline->on_error != ON_ERROR_CONTINUE};
 }
 
 /* A short timeout would cut the time of the other members. HTTP shows the version of each write to

@@ -349,7 +349,8 @@ static void share_workspace(struct commit_group *group, struct token *token)
         const struct token *own = member->order.token;
         member->index = (uint32_t)shared->member_count++;
         shared->members[member->index] = (struct workspace_member){.request = member->order.request,
-                                                                   .follows = is_follower(member)};
+                                                                   .follows = is_follower(member),
+                                                                   .halts = member->halts};
         if (own != NULL && (own->is_bound || own->seen != 0)) {
             token_merge(token, own);
             token->is_bound |= own->is_bound;

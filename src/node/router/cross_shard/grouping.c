@@ -82,6 +82,7 @@ struct member *member_new(struct grouping *grouping, const struct member_order *
                               .shards = survey.shards,
                               .size = size,
                               .renewal_ms = order->renewal_ms,
+                              .halts = order->halts,
                               .group_max = GROUP_MEMBERS_MAX,
                               .key_count = key_count,
                               .named_count = survey.writes ? named_count : 0};

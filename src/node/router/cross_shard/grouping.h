@@ -19,6 +19,7 @@ struct member_order {
     /* The time that it gets anew while the groups before it commit; 0 = its deadline is fixed. */
     uint32_t renewal_ms;
     bool has_undeclared_keys; /* Calls of the same script count as conflicting. */
+    bool halts;               /* A refusal may halt its pipeline. */
 };
 
 /* The host's pipelines. No function may call back. */

@@ -28,6 +28,7 @@ struct member {
     uint32_t group_max;   /* The most members that its next group may have. */
     uint32_t key_count;   /* 0 = it waits for no other member. */
     uint32_t named_count; /* The first `keys` are real ones; the others stand for scripts. */
+    bool halts;           /* As in its member_order. */
     struct member_key keys[];
 };
 

@@ -24,8 +24,10 @@ static inline void caller_ignore_blocked(struct node_request *request)
     (void)request;
 }
 
-/* Words are separated by one space. */
-static inline struct answer *caller_send(struct caller *caller, const char *text)
+/* Words are separated by one space. An empty request id means none. */
+static inline struct answer *caller_send_with_id(struct caller *caller,
+                                                 const char *text,
+                                                 const char *id)
 {
     struct bytes words[CALLER_WORDS_MAX];
     size_t count = 0;
@@ -43,11 +45,17 @@ static inline struct answer *caller_send(struct caller *caller, const char *text
                           .request = &request,
                           .error = &error};
     REQUIRE(command_parse(&parse) && caller->count < CALLER_COMMANDS_MAX);
+    request.request_id = bytes_of_text(id);
     struct answer *answer = &caller->answers[caller->count++];
     answer->request.pipeline = &caller->pipeline;
     answer->request.blocked = caller_ignore_blocked;
     answer_ask(caller->world, caller->node, answer, request, 0);
     return answer;
+}
+
+static inline struct answer *caller_send(struct caller *caller, const char *text)
+{
+    return caller_send_with_id(caller, text, "");
 }
 
 /* Cancels what is under way. */

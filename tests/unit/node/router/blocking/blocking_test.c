@@ -223,6 +223,51 @@ TEST(all_readers_of_a_stream_get_an_entry_and_one_of_each_group)
     close_all();
 }
 
+TEST(a_reader_gets_the_first_entry_although_later_ones_have_replaced_it)
+{
+    static const char *const REMOVALS[] = {"XADD s MAXLEN 1 2 f w", "DEL s", "XDEL s 1"};
+    for (size_t i = 0; i < sizeof REMOVALS / sizeof REMOVALS[0]; i++) {
+        const node_id leader = open_one_shard(&world, 3);
+        const struct answer *local = block(leader, "XREAD BLOCK 0 STREAMS s 0");
+        const struct answer *remote =
+            block(leader % 3 + 1, "XREAD COUNT 1 BLOCK 0 STREAMS t s $ $");
+        struct caller writer = {.world = &world, .node = leader};
+        (void)caller_send(&writer, "XADD s 1 f v");
+        (void)caller_send(&writer, REMOVALS[i]);
+        EXPECT(says(caller_send(&writer, "XADD s 3 f x"), "3-0"));
+        EXPECT(says(local, "s 1-0 f v") && says(remote, "s 1-0 f v"));
+        caller_close(&writer);
+        close_all();
+    }
+}
+
+TEST(a_reader_gets_all_its_streams_if_only_older_entries_were_trimmed)
+{
+    const node_id leader = open_one_shard(&world, 3);
+    REQUIRE(node_says(&world, leader, "XADD s 1 f old", "1-0"));
+    const struct answer *reader = block(leader % 3 + 1, "XREAD BLOCK 0 STREAMS t s $ $");
+    struct caller writer = {.world = &world, .node = leader};
+    (void)caller_send(&writer, "XADD s 2 f v");
+    (void)caller_send(&writer, "XADD t 1 f w");
+    (void)caller_send(&writer, "XADD s MAXLEN 2 3 f x");
+    EXPECT(says(reader, "t 1-0 f w s 2-0 f v 3-0 f x"));
+    caller_close(&writer);
+    close_all();
+}
+
+TEST(an_error_that_ends_a_wait_halts_a_strict_pipeline)
+{
+    const node_id leader = open_one_shard(&world, 3);
+    struct answer *waiter = block(leader, "BLPOP q 0");
+    callers[0].pipeline.on_error = ON_ERROR_STRICT;
+    struct buf error = {0};
+    reply_error(&error, "NOPERM", "revoked");
+    EXPECT(router_unblock(world.places[leader].node->router, &waiter->request, buf_bytes(&error)));
+    EXPECT(says(waiter, "NOPERM") && says(caller_send(&callers[0], "RPUSH q 1"), "HALTED"));
+    buf_deinit(&error);
+    close_all();
+}
+
 static void reshard(uint16_t shards)
 {
     const struct cluster_keyspace *keyspace = &root_map(&world)->keyspaces[0];
@@ -384,5 +429,8 @@ TEST_MAIN(CASE(waiters_on_any_node_are_served_in_order_of_arrival),
           CASE(a_reader_gets_an_entry_that_is_deleted_before_it_reaches_its_new_shard_or_leader),
           CASE(a_reader_gets_no_entry_that_was_kept_for_an_earlier_process_of_its_node),
           CASE(a_memory_budget_limits_the_entries_that_are_kept_for_moving_readers),
+          CASE(a_reader_gets_the_first_entry_although_later_ones_have_replaced_it),
+          CASE(a_reader_gets_all_its_streams_if_only_older_entries_were_trimmed),
+          CASE(an_error_that_ends_a_wait_halts_a_strict_pipeline),
           CASE(waiters_follow_their_keys_through_reshards),
           CASE(a_message_that_is_read_is_written_back_as_the_same_bytes))

@@ -1,6 +1,7 @@
 /* Groups whose members are cancelled, stopped, or need a locked key or a shard that is down. */
 #include "db/cross_shard/messages.h"
 #include "harness/root_world.h"
+#include "node/router/blocking/waits.h"
 #include "node/router/cross_shard/stats.h"
 #include "node/router/private.h"
 #include "unit/node/router/caller.h"
@@ -129,6 +130,77 @@ TEST(a_halted_pipeline_runs_nothing_behind_its_failure)
     close_all();
 }
 
+TEST(a_refused_member_stops_its_followers_only_under_strict)
+{
+    const node_id id = open_three_shards();
+    callers[0].pipeline.on_error = ON_ERROR_STRICT;
+    callers[1].pipeline.on_error = ON_ERROR_HALT;
+    for (size_t i = 0; i < 3; i++) {
+        const struct answer *before = caller_send(&callers[i], "MSET a 1 b 1");
+        const struct answer *refused = caller_send_with_id(&callers[i], "MSET a 2 b 2", "1000-old");
+        const struct answer *behind = caller_send(&callers[i], "MSET a 3 b 3");
+        EXPECT(answer_says(&world, before, "OK") && answer_says(&world, refused, "REQIDEXPIRED"));
+        EXPECT(answer_says(&world, behind, i == 0 ? "HALTED" : "OK"));
+        EXPECT(node_says(&world, id, "MGET a b", i == 0 ? "1 1" : "3 3"));
+    }
+    close_all();
+}
+
+/* Pipelines two writes between two transactions. Returns the number of groups that they took. */
+static uint64_t run_between_transactions(const char *first, const char *second)
+{
+    const struct router *router = world.places[callers[1].node].node->router;
+    const uint64_t before = node_cross_shard_stats(router).groups;
+    (void)caller_send(&callers[1], "MSET a 1 b 1");
+    (void)caller_send(&callers[1], first);
+    (void)caller_send(&callers[1], "MSET a 2 b 2");
+    const struct answer *last = caller_send(&callers[1], second);
+    (void)caller_send(&callers[1], "MSET a 3 b 3");
+    REQUIRE(answer_says(&world, caller_send(&callers[1], "MSET a 4 b 4"), "OK"));
+    REQUIRE(last->count == 1 && last->item.kind != REPLY_ERROR);
+    return node_cross_shard_stats(router).groups - before;
+}
+
+TEST(a_blocked_reader_gets_an_entry_that_a_later_member_removes)
+{
+    static const char *const LINES[][2] = {
+        {"XADD s 1 f v", "XDEL s 1"},      {"XADD s 1 f v", "XADD s MAXLEN 1 2 f w"},
+        {"XADD s 1 f v", "SET s text"},    {"XADD s 1 f v", "RENAME s t"},
+        {"XADD s 1 f v", "PEXPIREAT s 1"}, {"RENAME old s", "DEL s"},
+        {"COPY old s", "XTRIM s MAXLEN 0"}};
+    for (size_t i = 0; i < sizeof LINES / sizeof LINES[0]; i++) {
+        REQUIRE(node_says(&world, open_three_shards(), "XADD old 1 f v", "1-0"));
+        const struct answer *reader = caller_send(&callers[0], "XREAD BLOCK 900 STREAMS s 0");
+        world_run_for(&world, 50);
+        EXPECT(run_between_transactions(LINES[i][0], LINES[i][1]) == 2);
+        EXPECT(answer_says(&world, reader, "s 1-0 f v"));
+        close_all();
+    }
+}
+
+TEST(a_reader_of_two_shards_is_blocked_only_when_both_know_it)
+{
+    (void)open_three_shards();
+    struct answer *reader = caller_send(&callers[0], "XREAD BLOCK 0 STREAMS {a}s {b}s 0 0");
+    const struct waiter *waiter = reader->request.waiter;
+    for (int ms = 0; ms < 1000 && !waiter->is_blocked; ms++) {
+        world_step(&world);
+    }
+    EXPECT(waiter->is_blocked);
+    EXPECT(waits_of(world.places[node_of("b")].node->router)->entries.count == 1);
+    close_all();
+}
+
+TEST(removing_older_entries_of_a_stream_keeps_a_group_together)
+{
+    static const char *const LINES[] = {"XADD s MAXLEN 2 3 f v", "XDEL s 1", "EXPIRE s 100"};
+    for (size_t i = 0; i < sizeof LINES / sizeof LINES[0]; i++) {
+        REQUIRE(node_says(&world, open_three_shards(), "XADD s 1 f v", "1-0"));
+        EXPECT(run_between_transactions("XADD s 2 f v", LINES[i]) == 1);
+        close_all();
+    }
+}
+
 TEST(a_cancelled_member_has_no_effect_and_its_follower_goes_on)
 {
     const node_id id = open_three_shards();
@@ -171,5 +243,9 @@ TEST_MAIN(CASE(a_shard_that_is_down_fails_only_the_members_that_need_it),
           CASE(a_key_that_stays_locked_does_not_fail_unrelated_members),
           CASE(members_with_a_common_key_wait_for_it_as_one),
           CASE(a_halted_pipeline_runs_nothing_behind_its_failure),
+          CASE(a_refused_member_stops_its_followers_only_under_strict),
+          CASE(a_blocked_reader_gets_an_entry_that_a_later_member_removes),
+          CASE(a_reader_of_two_shards_is_blocked_only_when_both_know_it),
+          CASE(removing_older_entries_of_a_stream_keeps_a_group_together),
           CASE(a_cancelled_member_has_no_effect_and_its_follower_goes_on),
           CASE(a_node_that_stops_refuses_each_member_once))
