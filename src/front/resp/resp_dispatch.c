@@ -464,10 +464,14 @@ static bool is_late(const struct call *call)
     if (call->command == NULL) {
         return false;
     }
-    /* A push in HELLO's new protocol must not arrive before the replies in the old one. */
-    return (call_row(call)->flags & COMMAND_LATE) != 0 ||
-           (call->command->id == CMD_HELLO &&
-            (subscriptions_are_there(call->resp) || call->resp->tracker != NULL));
+    const struct resp_session *resp = call->resp;
+    const struct command *row = call_row(call);
+    /* A push in HELLO's new protocol must not arrive before the replies in the old one, whether
+     * pushes are turned on before or after it. RESET must not lift STRICT for earlier commands. */
+    return (row->flags & COMMAND_LATE) != 0 ||
+           (row->id == CMD_HELLO && (subscriptions_are_there(resp) || resp->tracker != NULL)) ||
+           (row->id == CMD_CLIENT_TRACKING && resp->tracker == NULL) ||
+           (row->id == CMD_RESET && resp->session->pipeline.on_error != ON_ERROR_CONTINUE);
 }
 
 /* Call it before access is checked: an entry of ACL LOG describes the client. */

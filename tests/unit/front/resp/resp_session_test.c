@@ -1,6 +1,7 @@
 /* front/resp/resp_session: order of effects, order of replies, limits and ends of a conversation.
  */
 #include "base/os/heap.h"
+#include "front/session_private.h"
 #include "harness/test.h"
 #include "unit/front/fake_node.h"
 
@@ -390,6 +391,21 @@ TEST(hello_changes_the_protocol_from_its_place_on)
     bench_free(bench);
 }
 
+TEST(reset_does_not_lift_strict_for_the_commands_before_it)
+{
+    struct bench *bench = bench_new(SESSION_RESP);
+    EXPECT(bench_says(bench, "client on-error strict\r\nget a\r\nreset\r\n", "+OK\r\n"));
+    EXPECT(bench->session->pipeline.on_error == ON_ERROR_STRICT);
+    struct buf nil = {0};
+    reply_nil(&nil);
+    fake_answer(&bench->node, 0, &nil);
+    session_resume(bench->session);
+    EXPECT(bench_got(bench, "$-1\r\n+RESET\r\n"));
+    EXPECT(bench->session->pipeline.on_error == ON_ERROR_CONTINUE);
+    buf_deinit(&nil);
+    bench_free(bench);
+}
+
 TEST(a_killed_session_closes_at_once_and_its_killer_is_told)
 {
     struct bench *bench = bench_new(SESSION_RESP);
@@ -464,6 +480,7 @@ TEST_MAIN(CASE(a_command_goes_to_the_node_and_its_reply_comes_back),
           CASE(half_a_command_is_known_to_be_one),
           CASE(client_reply_silences_what_it_says_and_nothing_else),
           CASE(hello_changes_the_protocol_from_its_place_on),
+          CASE(reset_does_not_lift_strict_for_the_commands_before_it),
           CASE(a_killed_session_closes_at_once_and_its_killer_is_told),
           CASE(a_command_with_thousands_of_arguments_is_served),
           CASE(writes_with_many_elements_wait_in_the_connection_and_not_in_the_log))

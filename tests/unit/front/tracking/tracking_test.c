@@ -101,6 +101,20 @@ TEST(a_reply_that_a_broadcast_overtook_is_invalidated_again)
         overtaken_read_gives("CLIENT TRACKING ON BCAST\r\n", INVALIDATION OLD_VALUE INVALIDATION));
 }
 
+TEST(no_invalidation_overtakes_the_hello_that_allows_pushes)
+{
+    const node_id leader = open_client("CLIENT TRACKING ON BCAST\r\n");
+    send_text("RESET\r\n");
+    world.judge = delay_replies;
+    send_text("GET k\r\nHELLO 3\r\nCLIENT TRACKING ON BCAST\r\n");
+    run_for(10);
+    REQUIRE(node_says(&world, leader, "SET k new", "OK"));
+    run_for(400);
+    EXPECT(bytes_starts_with(buf_bytes(session_output(client)), OLD_VALUE "%7\r\n"));
+    send_text("ECHO x\r\n");
+    EXPECT(ends_with_output("$1\r\nx\r\n"));
+}
+
 TEST(a_key_outside_the_prefixes_is_not_invalidated)
 {
     EXPECT(overtaken_read_gives("CLIENT TRACKING ON BCAST PREFIX other\r\n", OLD_VALUE));
@@ -117,4 +131,5 @@ TEST(a_ping_is_answered_after_the_invalidation_of_an_acknowledged_write)
 TEST_MAIN(CASE(a_ping_is_answered_after_the_invalidation_of_an_acknowledged_write),
           CASE(a_reply_that_its_invalidation_overtook_is_invalidated_again),
           CASE(a_reply_that_a_broadcast_overtook_is_invalidated_again),
+          CASE(no_invalidation_overtakes_the_hello_that_allows_pushes),
           CASE(a_key_outside_the_prefixes_is_not_invalidated))
