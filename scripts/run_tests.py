@@ -407,9 +407,12 @@ def sim_suites(is_quick, is_long, debug):
     sim = "build/release/quorate-sim"
     seeds = 1000 if is_long else 50
     # Fifty seeds do not get everywhere; a thousand must.
-    required = ["--require-marks"] if is_long else []
+    required = ["--require-marks", "--require-pairs"] if is_long else []
     yield Suite("sim", f"{seeds} seeds", [sim, "--seeds", seeds, "--jobs", JOBS, *required],
                 judge_sim(0), LONG_LIMIT_S, takes_s=seeds / 2)
+    yield Suite("sim", "clients that mix every pair of features",
+                [sim, "--seeds", 1000 if is_long else 30, "--set", "mixed_focus=1", "--jobs", JOBS,
+                 "--require-pairs"], judge_sim(0), LONG_LIMIT_S, takes_s=seeds / 5)
     yield Suite("sim", "marks that one seed does not reach are named",
                 [sim, "--seeds", 1, "--require-marks"], judge_unreached)
     yield Suite("sim", "every seed that ever failed", [sim, "--seeds-file", "tests/seeds.txt"],

@@ -131,6 +131,9 @@ int main(int count, char **values)
     if (arguments.requires_marks && !coverage_judge(&result.coverage)) {
         result.violations++;
     }
+    if (arguments.requires_pairs && !pair_counts_judge(&result.coverage.pairs)) {
+        result.violations++;
+    }
     campaign_print(&result);
     return result.violations > 0 ? 1 : 0;
 }

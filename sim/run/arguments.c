@@ -28,6 +28,7 @@ static const char USAGE[] =
     "  --hashes           one line a seed with the hash of its run\n"
     "  --marks            at the end, which marks and faults were reached in how many seeds\n"
     "  --require-marks    one that was not reached is a violation\n"
+    "  --require-pairs    so is a pair of features that no connection has used together\n"
     "  --stop             stop at the first violation\n"
     "  --plant NAME       switch a planted bug on (builds with QUORATE_PLANTS only)\n"
     "  --plant-selftest   drop one acknowledged write: the checkers must see it\n"
@@ -206,6 +207,8 @@ static bool parse_flag(const struct parser *parser, const char *name)
         out->prints_marks = true;
     } else if (strcmp(name, "--require-marks") == 0) {
         out->requires_marks = true;
+    } else if (strcmp(name, "--require-pairs") == 0) {
+        out->requires_pairs = true;
     } else if (strcmp(name, "--shrink") == 0) {
         out->shrinks = true;
     } else if (strcmp(name, "--crash-states") == 0) {

@@ -15,6 +15,7 @@ struct arguments {
     bool helps;    /* Print how the program is called, do nothing else. */
     bool prints_marks;
     bool requires_marks;
+    bool requires_pairs;
     bool has_pattern;
     uint64_t pattern;
     uint64_t leader; /* 0 = each. */

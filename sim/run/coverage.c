@@ -6,6 +6,7 @@
 void coverage_add(struct coverage *coverage, const struct seed_coverage *seed)
 {
     coverage->seeds++;
+    pair_counts_add(&coverage->pairs, &seed->pairs);
     for (size_t i = 0; i < MARK_COUNT; i++) {
         coverage->mark_seeds[i] += seed->marks[i];
     }
@@ -26,6 +27,7 @@ void coverage_print(const struct coverage *coverage)
                      fault_name((enum fault_class)i), coverage->fault_seeds[i],
                      coverage->faults[i]);
     }
+    pair_counts_print(&coverage->pairs);
 }
 
 static bool is_rare(const struct coverage *coverage, size_t class)

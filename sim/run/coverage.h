@@ -7,6 +7,7 @@
 #define Q_SIM_RUN_COVERAGE_H
 
 #include "base/mark.h"
+#include "sim/run/feature_pairs.h"
 #include "sim/run/options.h"
 
 /* Of the seeds of a campaign each class of fault must happen in so many, in percent. A disk is
@@ -20,6 +21,7 @@
 struct seed_coverage {
     bool marks[MARK_COUNT];
     uint32_t faults[FAULT_CLASSES]; /* How often it happened and found something to break. */
+    struct feature_pairs pairs;
 };
 
 /* Of many. */
@@ -28,10 +30,11 @@ struct coverage {
     uint64_t mark_seeds[MARK_COUNT]; /* How many of them reached it. */
     uint64_t fault_seeds[FAULT_CLASSES];
     uint64_t faults[FAULT_CLASSES];
+    struct pair_counts pairs;
 };
 
 void coverage_add(struct coverage *coverage, const struct seed_coverage *seed);
-/* One line a mark and a class: in how many seeds. */
+/* One line for each mark, class and pair of features: in how many seeds. */
 void coverage_print(const struct coverage *coverage);
 /* Prints a violation of checker `marks` that names every mark not reached and every class that
  * happened in too few seeds. True when there is none. */

@@ -70,3 +70,37 @@ bool focused_draw(struct sim_options *out)
     default: return false;
     }
 }
+
+void focused_draw_mixed(struct sim_options *out)
+{
+    static const enum fault_class FAULTS[] = {
+        FAULT_PARTITION, FAULT_LINK, FAULT_CLOG,  FAULT_RESET,     FAULT_KILL,  FAULT_KILL_ALL,
+        FAULT_POWER,     FAULT_STOP, FAULT_PAUSE, FAULT_DISK_SLOW, FAULT_RESIGN};
+    struct prng prng;
+    prng_init(&prng, hash_bytes_seeded(bytes_of_text("mixed focus"), out->seed));
+    out->mixed_client_count = MIXED_CLIENTS_MAX;
+    out->mixed_bursts = 60;
+    out->duration_us = 12 * SECOND;
+    out->node_count = prng_chance(&prng, 1, 4) ? 4 : 3;
+    out->replication = prng_chance(&prng, 1, 4) ? 1 : 3;
+    out->shard_count = prng_chance(&prng, 1, 4) ? 1 : 2;
+    out->request_timeout_ms = (uint32_t)draw_log_uniform(&prng, 300, 2000);
+    out->sync_mean_us = draw_log_uniform(&prng, 100, 5000);
+    out->network.delay_mean_us = draw_log_uniform(&prng, 100, 3000);
+    out->turn_delay_us = prng_chance(&prng, 1, 2) ? 300 : 0;
+    out->parked_max = prng_chance(&prng, 1, 8) ? 16 : 1000;
+    out->steward_every_us = prng_chance(&prng, 1, 4) ? 2 * SECOND : 0;
+    for (size_t i = 0; i < sizeof FAULTS / sizeof FAULTS[0]; i++) {
+        if (prng_chance(&prng, 1, 4)) {
+            out->fault_interval_us[FAULTS[i]] = draw_log_uniform(&prng, 2 * SECOND, 12 * SECOND);
+        }
+    }
+}
+
+void focused_add_mixed(struct sim_options *out)
+{
+    const uint64_t remainder = out->seed % 48;
+    if (remainder >= 37 && remainder <= 42 && !catch_up_is_drawn(out->seed)) {
+        out->mixed_client_count = 3;
+    }
+}

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "sim/fault/catch_up.h"
+#include "sim/run/focused.h"
 #include "sim/run/partitions.h"
 
 #include <inttypes.h>
@@ -286,11 +287,15 @@ bool option_changes_resolve(const struct option_changes *changes,
     } else if (catch_up != CATCH_UP_OFF || draws_catch_up) {
         sim_options_plain(out, seed);
         catch_up_draw(out, (enum catch_up_mode)catch_up);
+    } else if (changes->values[option_find("mixed_focus")] != 0) {
+        sim_options_plain(out, seed);
+        focused_draw_mixed(out);
     } else if (nodes > 0) {
         out->partition_nodes = nodes;
         partitions_options(out, seed);
     } else {
         sim_options_draw(out, seed);
+        focused_add_mixed(out);
     }
     for (size_t i = 0; i < OPTION_COUNT; i++) {
         if (changes->is_given[i]) {

@@ -21,6 +21,7 @@
 #define CONTENDERS_MAX      4
 #define CROSSERS_MAX        5
 #define MODEL_CLIENTS_MAX   4
+#define MIXED_CLIENTS_MAX   4
 #define PUBLISHERS_MAX      2
 #define IDLE_MAX            20
 #define FAULTS_NAMED_MAX    1024 /* Faults of one class that can be left out by number. */
@@ -116,6 +117,10 @@
     X(uint32_t, database, "database", 0, 15, 0, "that they SELECT")                                \
     X(uint32_t, publisher_count, "publishers", 0, PUBLISHERS_MAX, 0, "with two subscribers")       \
     X(bool, key_channel, "key_channel", 0, 1, 0, "they also publish on a `__key` channel")         \
+    X(uint32_t, mixed_client_count, "mixed_clients", 0, MIXED_CLIENTS_MAX, 0,                      \
+      "clients that mix features on one connection; nodes check access")                           \
+    X(uint32_t, mixed_bursts, "mixed_bursts", 1, 1000, 20, "pipelines that each of them sends")    \
+    X(bool, mixed_focus, "mixed_focus", 0, 1, 0, "draws a short run for them, without scenarios")  \
     X(uint32_t, keys_per_class, "keys", 1, 8, 1, "of each class of the workload")                  \
     X(uint64_t, turn_delay_us, "turn_delay_us", 0, 1000000, 0,                                     \
       "a node gathers events before a turn")                                                       \

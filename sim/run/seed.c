@@ -37,7 +37,7 @@ static void run_operator(const struct sim_options *options, struct violation *vi
 void seed_run(const struct sim_options *options, struct world_result *out_result)
 {
     world_run(options, out_result);
-    if (options->skips_scenarios || options->partition_nodes > 0 ||
+    if (options->skips_scenarios || options->mixed_focus || options->partition_nodes > 0 ||
         options->catch_up != CATCH_UP_OFF) {
         return;
     }

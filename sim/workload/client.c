@@ -207,7 +207,7 @@ static bool has_read_all(const struct world *world)
 static void draw_operation(struct client *client, size_t slot_number)
 {
     struct world *world = client->world;
-    struct slot *slot = &client->slots[slot_number];
+    struct client_slot *slot = &client->slots[slot_number];
     if (world->phase == PHASE_CLOSING && !has_read_all(world)) {
         workload_closing(&world->workload, &slot->operation, world->closing_next++);
     } else if (world->phase == PHASE_CLOSING) {
@@ -305,7 +305,7 @@ static void send_slots(struct client *client)
     struct world *world = client->world;
     buf_clear(&client->request);
     for (size_t i = 0; i < PIPELINE_MAX; i++) {
-        struct slot *slot = &client->slots[i];
+        struct client_slot *slot = &client->slots[i];
         if (slot->state != SLOT_READY) {
             continue;
         }
@@ -442,7 +442,7 @@ void client_request(struct client *client, const struct event *event)
 
 /* The operation is over, or goes on with another attempt of the same id. */
 static void settle(struct client *client,
-                   struct slot *slot,
+                   struct client_slot *slot,
                    const struct answer *answer,
                    const struct resp_reply *reply)
 {
@@ -466,7 +466,7 @@ static void settle(struct client *client,
 
 /* What was asked when the replica was fenced was not to be answered from its state. */
 static void check_no_fence(const struct client *client,
-                           const struct slot *slot,
+                           const struct client_slot *slot,
                            const struct answer *answer)
 {
     const struct host *host = &client->world->hosts[client->host];
@@ -483,7 +483,9 @@ static void check_no_fence(const struct client *client,
     }
 }
 
-static void answered(struct client *client, struct slot *slot, const struct resp_reply *reply)
+static void answered(struct client *client,
+                     struct client_slot *slot,
+                     const struct resp_reply *reply)
 {
     struct world *world = client->world;
     struct operation *operation = &slot->operation;
@@ -579,7 +581,7 @@ void client_collect(struct client *client)
                              err != Q_OK ? "malformed reply" : "a reply nobody asked for");
             return;
         }
-        struct slot *slot = &client->slots[client->sent[0]];
+        struct client_slot *slot = &client->slots[client->sent[0]];
         client->sent_count--;
         memmove(client->sent, client->sent + 1, client->sent_count);
         answered(client, slot, &reply);

@@ -13,7 +13,7 @@ struct world;
 
 enum slot_state { SLOT_FREE, SLOT_READY, SLOT_SENT };
 
-struct slot {
+struct client_slot {
     enum slot_state state;
     struct operation operation;
     uint64_t asked_at_us;    /* First sent. */
@@ -30,7 +30,7 @@ struct client {
     bool has_output;
     uint64_t reads_at_us; /* What comes before that waits. */
     uint64_t wake_number; /* Of the EVENT_CLIENT that counts. */
-    struct slot slots[PIPELINE_MAX];
+    struct client_slot slots[PIPELINE_MAX];
     /* Slots in the order sent; replies come in this order. */
     uint8_t sent[PIPELINE_MAX];
     size_t sent_count;

@@ -41,26 +41,37 @@ static void wake_session(void *context, struct session *session)
     ((struct connection *)context)->has_output = true;
 }
 
-void connection_deliver(struct connection *connection, const struct event *event)
+bool connection_takes(const struct connection *connection, const struct event *event)
 {
-    struct host *host = &connection->world->hosts[event->node];
-    const struct bytes request = buf_bytes(&connection->request);
-    if (connection->epoch != event->b || connection->host != host->id ||
-        host->stop.stage == STOP_DRAINING) {
-        return;
-    }
+    return connection->epoch == event->b && connection->host == event->node &&
+           connection->world->hosts[event->node].stop.stage != STOP_DRAINING;
+}
+
+void connection_feed(struct connection *connection, size_t size)
+{
+    struct host *host = &connection->world->hosts[connection->host];
     if (connection->session == NULL) {
         connection->session =
             session_new(&host->front, SESSION_RESP, "10.1.0.5:1", wake_session, connection);
+        if (connection->listener != NULL) {
+            session_set_listener(connection->session, connection->listener);
+        }
     }
-    if (request.size == 0) {
+    if (size == 0) {
         session_finish(connection->session);
     } else {
-        memcpy(session_input_reserve(connection->session, request.size), request.data,
-               request.size);
-        session_input_added(connection->session, request.size);
-        buf_clear(&connection->request);
+        memcpy(session_input_reserve(connection->session, size),
+               buf_bytes(&connection->request).data, size);
+        session_input_added(connection->session, size);
+        buf_trim(&connection->request, size);
     }
     connection->has_output = true;
-    host_touch(host);
+}
+
+void connection_deliver(struct connection *connection, const struct event *event)
+{
+    if (connection_takes(connection, event)) {
+        connection_feed(connection, buf_size(&connection->request));
+        host_touch(&connection->world->hosts[event->node]);
+    }
 }

@@ -11,10 +11,11 @@ struct world;
 /* Zeroed but for `world`, it is closed. Setting `host` opens it. */
 struct connection {
     struct world *world;
-    struct session *session; /* Owned; NULL until the first bytes have arrived. */
-    struct buf request;      /* Owned: bytes on their way to the host. */
-    uint64_t epoch;          /* Counts closes, so that late events are ignored. */
-    uint32_t host;           /* NODE_NONE = closed. */
+    struct session *session;         /* Owned; NULL until the first bytes have arrived. */
+    struct front_listener *listener; /* Borrowed, for the next session; NULL = the default one. */
+    struct buf request;              /* Owned: bytes on their way to the host. */
+    uint64_t epoch;                  /* Counts closes, so that late events are ignored. */
+    uint32_t host;                   /* NODE_NONE = closed. */
     bool has_output;
 };
 
@@ -25,6 +26,10 @@ void connection_post(const struct connection *connection,
                      enum event_kind kind,
                      uint32_t owner,
                      struct prng *prng);
+/* Whether that event is for this connection, and its node still reads. */
+bool connection_takes(const struct connection *connection, const struct event *event);
+/* Moves `size` bytes of `request` to the session; 0 finishes the session. The node needs a turn. */
+void connection_feed(struct connection *connection, size_t size);
 /* That event: gives `request` to the node. If it is empty, the client stops sending. */
 void connection_deliver(struct connection *connection, const struct event *event);
 

@@ -44,7 +44,9 @@ enum event_kind {
     EVENT_PIPELINER_REQUEST, /* To node: bytes of pipeliner `a` on connection `b`. */
     EVENT_ACTOR,             /* Actor `a` goes on. */
     EVENT_ACTOR_REQUEST,     /* To node: bytes of actor `a` on connection `b`. */
-    EVENT_FETCH              /* To node: one of its reads from the disk ends. */
+    EVENT_FETCH,             /* To node: one of its reads from the disk ends. */
+    EVENT_MIXED,             /* Mixed client `a` goes on; to node: bytes of its connection `b`. */
+    EVENT_PASSWORD           /* To node: a password has been hashed. */
 };
 
 struct event {

@@ -8,7 +8,9 @@
 #include "node/links/peer_message.h"
 #include "node/raft/groups.h"
 #include "sim/fault/stranding.h"
+#include "sim/workload/mixed/mixed.h"
 #include "sim/world/draw.h"
+#include "sim/world/host_access.h"
 #include "sim/world/host_history.h"
 #include "sim/world/world.h"
 
@@ -286,6 +288,7 @@ static void collect_clients(struct host *host)
     pipeliners_collect(world, host->id);
     consumers_collect(world, host->id);
     actors_collect(world, host->id);
+    mixed_collect(world->mixed, host->id);
 }
 
 static bool is_starved(const struct host *host)
@@ -325,6 +328,7 @@ void host_turn(struct host *host)
                                       : prng_between(&world->prng, 10, 2000) * MILLISECOND);
         return;
     }
+    host_access_start(host);
     front_turn(&host->front);
     host_follow_links(host);
     damage_look(host);

@@ -6,7 +6,9 @@
 #include "node/links/pieces.h"
 #include "node/router/blocking/stream_history.h"
 #include "sim/audit/health.h"
+#include "sim/workload/mixed/mixed.h"
 #include "sim/world/cold_engine.h"
+#include "sim/world/host_access.h"
 #include "sim/world/process.h"
 #include "sim/world/world.h"
 
@@ -407,8 +409,10 @@ static void disconnect_clients(struct host *host)
     pipeliners_disconnect(world, host->id);
     consumers_disconnect(world, host->id);
     actors_disconnect(world, host->id);
+    mixed_disconnect(world->mixed, host->id);
     disconnect_idle(host);
     front_stop(&host->front);
+    host_access_stop(host);
     if (host->front.session_count != 0) {
         violation_report(&world->violation, "bounds", "node %u has %zu sessions without a client",
                          host->id, host->front.session_count);
@@ -490,6 +494,7 @@ void host_deinit(struct host *host)
     disconnect_idle(host);
     if (host->node != NULL) {
         front_stop(&host->front);
+        host_access_stop(host);
         disk_kill(host->disk);
         sim_engine_power_off(host->engine);
         tear_down(host);

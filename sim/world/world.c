@@ -11,8 +11,10 @@
 #include "sim/fault/stranding.h"
 #include "sim/workload/archiver.h"
 #include "sim/workload/leader_moves.h"
+#include "sim/workload/mixed/mixed.h"
 #include "sim/world/cold_engine.h"
 #include "sim/world/draw.h"
+#include "sim/world/host_access.h"
 #include "sim/world/host_history.h"
 
 #include <stdio.h>
@@ -111,7 +113,7 @@ static bool is_closed(const struct world *world)
            (world->options.teller_count == 0 || world->bank_closed == BANK_LINES) &&
            rovers_are_closed(world) && pipeliners_are_closed(world) &&
            consumers_are_closed(world) && actors_are_closed(world) &&
-           archiver_is_done(world->archiver);
+           archiver_is_done(world->archiver) && mixed_is_done(world->mixed);
 }
 
 static void append_state(struct buf *out, const struct world *world, node_id id, group_id group)
@@ -553,6 +555,8 @@ static void happen(struct world *world, struct event *event)
     case EVENT_ACTOR_REQUEST:
         connection_deliver(&world->actors.all[event->a].connection, event);
         break;
+    case EVENT_MIXED: mixed_happen(world->mixed, event); break;
+    case EVENT_PASSWORD: host_access_hashed(host); break;
     case EVENT_STEWARD: steward_wake(world); break;
     case EVENT_COPIER: copier_wake(&world->copier); break;
     case EVENT_ARCHIVER: archiver_wake(world->archiver); break;
@@ -679,6 +683,7 @@ struct world *world_new(const struct sim_options *options)
     mover_init(world);
     swapper_init(world);
     expiry_hold_init(world);
+    world->mixed = mixed_new(world);
     enter(world, PHASE_FIRE, options->duration_us);
     wake_clients(world);
     faults_init(world);
@@ -699,6 +704,7 @@ void world_free(struct world *world)
     pipeliners_deinit(world);
     consumers_deinit(world);
     actors_deinit(world);
+    mixed_free(world->mixed);
     model_clients_deinit(world);
     crossers_deinit(world);
     contenders_deinit(world);

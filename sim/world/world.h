@@ -63,8 +63,6 @@
 #define MILLISECOND       UINT64_C(1000)
 #define SECOND            UINT64_C(1000000)
 
-struct world;
-
 enum phase { PHASE_FIRE, PHASE_CONVERGE, PHASE_CLOSING, PHASE_QUIET, PHASE_OVER };
 
 /* A restart of all nodes under way. */
@@ -184,6 +182,7 @@ struct world {
     struct steward steward;
     struct copier copier;
     struct archiver *archiver; /* Owned; NULL = none. */
+    struct mixed *mixed;       /* Owned; NULL = none. */
     struct onlooker onlooker;
     struct benign benign;
     struct catch_up catch_up;

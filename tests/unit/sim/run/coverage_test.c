@@ -5,7 +5,7 @@
 /* A seed that reaches all marks and in which every class happens twice. */
 static struct seed_coverage full_seed(void)
 {
-    struct seed_coverage seed;
+    struct seed_coverage seed = {0};
     for (size_t i = 0; i < MARK_COUNT; i++) {
         seed.marks[i] = true;
     }
@@ -74,7 +74,24 @@ TEST(a_class_of_faults_must_happen_in_a_fifth_of_the_seeds)
     EXPECT(is_enough(FAULT_SILENT, 40) && !is_enough(FAULT_SILENT, 39));
 }
 
-TEST_MAIN(CASE(seeds_that_reach_a_mark_and_all_times_a_fault_happened_are_counted),
+TEST(every_pair_of_features_is_required_except_the_two_protocols)
+{
+    const feature_set all = (1U << FEATURE_COUNT) - 1;
+    struct coverage coverage = {0};
+    struct seed_coverage seed = {0};
+    feature_pairs_add(&seed.pairs, all & ~(1U << FEATURE_RESP2));
+    feature_pairs_add(&seed.pairs, all & ~(1U << FEATURE_RESP3 | 1U << FEATURE_USER));
+    coverage_add(&coverage, &seed);
+    EXPECT(!pair_counts_judge(&coverage.pairs));
+    feature_pairs_add(&seed.pairs, 1U << FEATURE_RESP2 | 1U << FEATURE_USER);
+    coverage_add(&coverage, &seed);
+    EXPECT(pair_counts_judge(&coverage.pairs));
+    EXPECT(coverage.pairs.seeds[FEATURE_RESP2][FEATURE_USER] == 1);
+    EXPECT(coverage.pairs.seeds[FEATURE_MULTI][FEATURE_USER] == 2);
+}
+
+TEST_MAIN(CASE(every_pair_of_features_is_required_except_the_two_protocols),
+          CASE(seeds_that_reach_a_mark_and_all_times_a_fault_happened_are_counted),
           CASE(a_campaign_that_reached_everything_is_complete),
           CASE(one_mark_that_no_seed_reached_is_a_gap),
           CASE(a_class_of_faults_must_happen_in_a_fifth_of_the_seeds))

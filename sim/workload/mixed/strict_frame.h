@@ -1,0 +1,29 @@
+/* Parses a server's RESP frame as a strict client library does, independently of wire/resp.
+ *
+ * The result is one line that keeps every type and count, such as "*3 $tag :7 _". Both protocols'
+ * nulls read "_". Doubles, sets and other types that no mixed client asks for are errors.
+ */
+#ifndef Q_SIM_WORKLOAD_MIXED_STRICT_FRAME_H
+#define Q_SIM_WORKLOAD_MIXED_STRICT_FRAME_H
+
+#include "base/os/buf.h"
+
+/* Zero it at first; it can be reused. */
+struct strict_frame {
+    struct buf line;  /* Owned. */
+    const char *text; /* The line, terminated. */
+    size_t size;      /* On the wire. */
+    bool needs_resp2; /* It has a null of length -1. */
+    bool needs_resp3;
+};
+
+/* Reads the first frame of `in`. Q_OK, Q_EAGAIN if it is incomplete, or Q_EPROTO. */
+int strict_frame_read(struct strict_frame *frame, struct bytes in);
+/* If *text begins with the pattern, moves it past the match. The pattern may have one '#', which
+ * matches a number of up to nine digits; `out_number` may be NULL. */
+bool strict_frame_take(const char **text, const char *pattern, uint32_t *out_number);
+/* Whether such a pattern matches all of the text. */
+bool strict_frame_is(const char *text, const char *pattern, uint32_t *out_number);
+bool strict_frame_begins(const char *text, const char *pattern);
+
+#endif
