@@ -18,8 +18,18 @@ struct going_alone {
     node_id lost;
     uint64_t until_ms; /* Monotonic. Then it is given up. */
     void (*done)(struct going_alone *going, bool is_alone);
-    /* The server's: it is alone, and will soon take writes again. */
+    /* Private: the node is alone, and will soon take writes again. */
     bool is_alone;
 };
+
+struct front;
+
+/* Call it after each turn. True: once no log job is in flight, the caller is to stop the node, call
+ * rescue_alone_decide, start the node again and call going_alone_restarted. */
+bool going_alone_turn(struct front *front);
+/* `is_alone`: rescue_alone_decide succeeded. */
+void going_alone_restarted(struct front *front, bool is_alone);
+/* When going_alone_turn is due. Monotonic; UINT64_MAX = never. */
+uint64_t going_alone_deadline(const struct front *front);
 
 #endif
