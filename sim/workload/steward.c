@@ -26,6 +26,20 @@ void steward_init(struct world *world)
 
 /* ---- what it asks for ---- */
 
+/* Each node that is removed may give every leaderless reshard new groups. The arguments are what a
+ * command would add to both. */
+static size_t groups_for_restarts(const struct world *world, size_t removals, size_t shards)
+{
+    const struct cluster_map *map = world->maps.map;
+    for (size_t i = 0; i < map->node_count; i++) {
+        removals += map->nodes[i].state == CLUSTER_NODE_REMOVING;
+    }
+    for (size_t i = 0; i < map->keyspace_count; i++) {
+        shards += map->keyspaces[i].succeeds != KEYSPACE_NONE ? map->keyspaces[i].shard_count : 0;
+    }
+    return removals * shards;
+}
+
 /* SELECT may need more groups at any time. */
 static bool has_room(const struct world *world, const struct cluster_map *map, size_t groups)
 {
@@ -33,7 +47,7 @@ static bool has_room(const struct world *world, const struct cluster_map *map, s
         (world->options.database != 0 ? 1u : 0) + (world->options.swapper ? 2u : 0);
     /* The node that is asked may have an old map. */
     const group_id next = map->next_group > world->group_end ? map->next_group : world->group_end;
-    return next + groups + databases <= SIM_GROUPS_MAX;
+    return next + groups + databases + groups_for_restarts(world, 0, 0) <= SIM_GROUPS_MAX;
 }
 
 static node_id pick_member(struct world *world, const struct cluster_map *map)
@@ -69,8 +83,10 @@ static bool draw_state(struct world *world,
     const struct cluster_node *node = cluster_map_node(map, pick_member(world, map));
     enum cluster_node_state state = CLUSTER_NODE_NORMAL;
     if (node->state == CLUSTER_NODE_NORMAL) {
+        const size_t restarts = groups_for_restarts(world, 1, 0);
         const bool goes = world->options.joiner_count > 0 && prng_chance(&world->prng, 1, 2) &&
-                          !sim_has_cells(world, node->id);
+                          !sim_has_cells(world, node->id) &&
+                          (restarts == 0 || has_room(world, map, restarts));
         state = goes ? CLUSTER_NODE_REMOVING : CLUSTER_NODE_DRAINING;
     }
     *out = (struct cluster_command){.kind = CLUSTER_COMMAND_STATE,
@@ -168,7 +184,10 @@ static bool draw_reshard(struct world *world,
     if (which == 0 && map->cluster_version >= CLUSTER_VERSION_4) {
         draw_prefixes(world, &map->keyspaces[0], &out->keyspace);
     }
-    return has_room(world, map, out->keyspace.shard_count);
+    const size_t shards = out->keyspace.shard_count;
+    const bool has_successor = map->keyspaces[which].engine == CLUSTER_ENGINE_LEADERLESS;
+    return has_room(world, map,
+                    shards + (has_successor ? groups_for_restarts(world, 0, shards) : 0));
 }
 
 /* One of three users is set or deleted. No client logs in: this is about all nodes coming to the

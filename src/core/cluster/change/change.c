@@ -181,11 +181,13 @@ int change_placed(struct change *change)
         return change_none(change, shard->group);
     }
     shard->changed = change_begin(change, shard->group);
+    const struct cluster_members drained = shard->abandoned;
     shard->abandoned = who_must_drain(change, shard);
     shard->replicas = shard->target;
     shard->epoch++;
     const struct cluster_keyspace *successor = cluster_map_successor(change->map, shard->keyspace);
     if (successor != NULL) {
+        successor_note_drained(change->map, successor, &drained);
         successor_go_on(change->map, successor->id); /* It may have waited for this. */
     }
     return Q_OK;

@@ -59,6 +59,11 @@ void successor_end(struct cluster_map *map, keyspace_id id);
 /* The shard has another target. One of a successor has nothing yet that would have to be moved;
  * and whoever is sealed begins anew, with other replicas. */
 void successor_retarget(struct cluster_map *map, struct cluster_shard *shard);
+/* These nodes may have left a shard of the successor's predecessor. If one is being removed, and
+ * that was its last such shard, the successor's shards are replaced by empty ones. */
+void successor_note_drained(struct cluster_map *map,
+                            const struct cluster_keyspace *successor,
+                            const struct cluster_members *drained);
 /* Seals or takes over, if that is what it has come to. `id` is the successor's. */
 void successor_go_on(struct cluster_map *map, keyspace_id id);
 

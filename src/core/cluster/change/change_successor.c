@@ -111,6 +111,56 @@ void successor_end(struct cluster_map *map, keyspace_id id)
     keyspace->changed = map->version;
 }
 
+/* --- Starting again --------------------------------------------------------------------------- */
+
+static bool is_removed_from(const struct cluster_map *map, keyspace_id id, node_id node)
+{
+    for (size_t i = 0; i < map->shard_count; i++) {
+        const struct cluster_shard *shard = &map->shards[i];
+        if (shard->keyspace == id && (cluster_members_have(&shard->replicas, node) ||
+                                      cluster_members_have(&shard->abandoned, node))) {
+            return false;
+        }
+    }
+    return cluster_map_node(map, node)->state == CLUSTER_NODE_REMOVING;
+}
+
+/* Gives each shard of the keyspace a new group on the same nodes. */
+static void renew_shards(struct cluster_map *map, keyspace_id id)
+{
+    const group_id first_new = map->next_group;
+    size_t i = 0;
+    while (i < map->shard_count && map->shards[i].group < first_new) {
+        struct cluster_shard shard = map->shards[i];
+        if (shard.keyspace != id) {
+            i++;
+            continue;
+        }
+        map_edit_let_go(map, CLUSTER_GONE_SHARD, shard.group);
+        shard.group = map->next_group++;
+        shard.changed = map->version;
+        shard.epoch = 1;
+        shard.first = shard.replicas;
+        shard.passed = 0;
+        const bool put = map_edit_put_shard(map, &shard);
+        Q_CHECK(put);
+    }
+}
+
+/* A lost replica may have given writes to only some replicas of the successor. After the takeover
+ * all their vectors would cover those writes, so nothing would ever make them equal. */
+void successor_note_drained(struct cluster_map *map,
+                            const struct cluster_keyspace *successor,
+                            const struct cluster_members *drained)
+{
+    for (size_t i = 0; i < drained->count && map->cluster_version >= CLUSTER_VERSION_5; i++) {
+        if (is_removed_from(map, successor->succeeds, drained->nodes[i])) {
+            renew_shards(map, successor->id);
+            return;
+        }
+    }
+}
+
 /* --- Filling ---------------------------------------------------------------------------------- */
 
 static void forget_reports(struct cluster_map *map, keyspace_id id)

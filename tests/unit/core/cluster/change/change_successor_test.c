@@ -164,6 +164,18 @@ static node_id other_than(const struct cluster_shard *shard)
     return id;
 }
 
+static void finish_move(void)
+{
+    for (int i = 0; i < 2; i++) {
+        const struct cluster_command command = {.kind = CLUSTER_COMMAND_PLACED,
+                                                .made_for = shard_of(loose)->changed,
+                                                .group = shard_of(loose)->group,
+                                                .epoch = shard_of(loose)->epoch,
+                                                .members = shard_of(loose)->target};
+        REQUIRE(apply(&command) == Q_OK);
+    }
+}
+
 TEST(whatever_changes_replicas_breaks_the_seal)
 {
     open_map(1);
@@ -178,15 +190,35 @@ TEST(whatever_changes_replicas_breaks_the_seal)
     EXPECT(retarget(shard, shard->replicas.nodes[0], other_than(shard)) == Q_OK);
     EXPECT(cluster_shard_is_moving(shard) && successor()->sealed == 0);
     EXPECT(fill(0, NOBODY, 0) == Q_OK && successor()->sealed == 0); /* That is waited for. */
-    for (int i = 0; i < 2; i++) {
-        const struct cluster_command command = {.kind = CLUSTER_COMMAND_PLACED,
-                                                .made_for = shard_of(loose)->changed,
-                                                .group = shard_of(loose)->group,
-                                                .epoch = shard_of(loose)->epoch,
-                                                .members = shard_of(loose)->target};
-        EXPECT(apply(&command) == Q_OK);
-    }
+    finish_move();
     EXPECT(successor()->sealed != 0);
+}
+
+/* Moves a replica away from a node in that state. True if the successor then has new shards. */
+static bool starts_again(uint16_t cluster_version, enum cluster_node_state state)
+{
+    open_map(1);
+    map.cluster_version = cluster_version;
+    REQUIRE(reshard(2) == Q_OK);
+    const struct cluster_shard before = *shard_of(successor()->id);
+    const struct cluster_shard *source = shard_of(loose);
+    map_edit_node(&map, source->replicas.nodes[1])->state = state;
+    REQUIRE(retarget(source, source->replicas.nodes[0], other_than(source)) == Q_OK);
+    REQUIRE(fill(0, NOBODY, 0) == Q_OK);
+    finish_move();
+    const bool is_new = cluster_map_is_gone(&map, CLUSTER_GONE_SHARD, before.group);
+    REQUIRE(shards_of(successor()->id) == 2 && (successor()->sealed == 0) == is_new);
+    REQUIRE(cluster_members_same(&shard_of(successor()->id)->replicas, &before.replicas));
+    return is_new;
+}
+
+TEST(it_starts_again_when_a_removed_node_has_left_the_old_shards)
+{
+    EXPECT(!starts_again(CLUSTER_VERSION_4, CLUSTER_NODE_REMOVING));
+    EXPECT(!starts_again(CLUSTER_VERSION_5, CLUSTER_NODE_DRAINING));
+    EXPECT(starts_again(CLUSTER_VERSION_5, CLUSTER_NODE_REMOVING));
+    EXPECT(fill(0, NOBODY, 0) == Q_OK && fill(successor()->sealed, NOBODY, 7) == Q_OK);
+    EXPECT(successor() == NULL && shards_of(loose) == 2);
 }
 
 TEST(it_goes_when_the_reshard_is_called_off_or_its_keyspace_dropped)
@@ -234,6 +266,7 @@ TEST(a_reshard_that_needs_too_much_memory_is_refused)
 TEST_MAIN(CASE(it_is_filled_sealed_filled_again_and_takes_over),
           CASE(a_seal_that_takes_too_long_is_broken_once),
           CASE(whatever_changes_replicas_breaks_the_seal),
+          CASE(it_starts_again_when_a_removed_node_has_left_the_old_shards),
           CASE(it_goes_when_the_reshard_is_called_off_or_its_keyspace_dropped),
           CASE(replicas_of_the_new_shards_may_be_given),
           CASE(a_reshard_that_needs_too_much_memory_is_refused))
