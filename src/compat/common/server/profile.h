@@ -40,8 +40,8 @@ struct profile_setting {
 
 struct profile {
     const char *name; /* One of the choices of the setting `profile`. */
-    /* Not NULL: this process is no node, and runs this instead; the rest is empty. Returns the exit
-     * code. */
+    /* Not NULL: this process is no node, and runs this instead; of the rest it has only the
+     * settings of its nodes. Returns the exit code. */
     int (*run)(struct options *options);
     enum session_kind kind;                 /* What its clients speak, and ... */
     const struct http_dialect *dialect;     /* ... of HTTP which. */

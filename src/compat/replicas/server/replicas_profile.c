@@ -1,4 +1,4 @@
-/* The profile `replicas`: its arguments and settings (compat/replicas/server/replicas.h has the
+/* The profile `replicas`: its arguments and settings (front/manager/manager.h has the
  * rest).
  *
  *   quorate serve --profile replicas [PORT [NODES]]
@@ -236,4 +236,9 @@ static int run(struct options *options)
     return serve(options, &config);
 }
 
-const struct profile replicas_profile = {.name = "replicas", .run = run};
+const struct profile replicas_profile = {
+    .name = "replicas",
+    .run = run,
+    .settings = settings,
+    .setting_count = sizeof settings / sizeof settings[0],
+};

@@ -29,6 +29,7 @@
 
 struct replicas_server {
     struct replicas replicas;
+    struct replicas_host host;
     struct data_directory directory;
     struct env env; /* A clock. */
     struct front front;
@@ -136,11 +137,7 @@ static void on_signal(uv_signal_t *handle, int number)
 static void run_replacement(uv_work_t *work)
 {
     struct replicas_server *server = work->data;
-    if (server->replicas.is_founded) {
-        replicas_replace_lost(&server->replicas);
-    } else {
-        (void)replicas_open(&server->replicas); /* Repeated until is_founded is set. */
-    }
+    replicas_repair(&server->replicas);
 }
 
 static void replacement_done(uv_work_t *work, int status)
@@ -154,8 +151,7 @@ static void on_look(uv_timer_t *timer)
 {
     struct replicas_server *server = timer->data;
     replicas_look_after(&server->replicas);
-    if (!server->is_replacing &&
-        (!server->replicas.is_founded || replicas_has_joiners(&server->replicas))) {
+    if (!server->is_replacing && replicas_needs_repair(&server->replicas)) {
         server->is_replacing = true;
         server->replacement.data = server;
         const int queued = uv_queue_work(loop_uv(server->loop), &server->replacement,
@@ -199,9 +195,9 @@ static void close_handles(struct replicas_server *server)
     uv_close((uv_handle_t *)&server->signals[0], NULL);
     uv_close((uv_handle_t *)&server->signals[1], NULL);
     uv_close((uv_handle_t *)&server->look, NULL);
-    (void)pthread_mutex_lock(&server->replicas.lock);
+    replicas_lock(&server->replicas, REPLICAS_LOCK_STATE);
     server->replicas.wake = NULL;
-    (void)pthread_mutex_unlock(&server->replicas.lock);
+    replicas_unlock(&server->replicas, REPLICAS_LOCK_STATE);
     uv_close((uv_handle_t *)&server->look_now, NULL);
 }
 
@@ -252,7 +248,7 @@ static bool do_all_run(struct replicas *replicas)
 
 /* Clients that come meanwhile wait in the queue of the socket. A node that cannot start, because
  * its disk is broken, does not keep the others from serving for ever. */
-static void wait_for_nodes(struct replicas *replicas)
+static void wait_for_nodes(struct replicas *replicas, const char *directory)
 {
     const uint64_t began_ms = clock_monotonic_ms();
     uint64_t tell_at_ms = began_ms + PATIENCE_MS;
@@ -268,7 +264,7 @@ static void wait_for_nodes(struct replicas *replicas)
         if (now_ms >= tell_at_ms) {
             tell_at_ms = now_ms + PATIENCE_MS;
             log_event(LOG_WARN, "waiting_for_nodes", "serving=%zu of=%zu logs=\"%s/node-*/log\"",
-                      count_serving(replicas), replicas->count, replicas->directory);
+                      count_serving(replicas), replicas->count, directory);
         }
         (void)poll(NULL, 0, LOOK_MS);
     }
@@ -276,7 +272,7 @@ static void wait_for_nodes(struct replicas *replicas)
 
 static void serve(struct replicas_server *server, const struct replicas_config *config)
 {
-    wait_for_nodes(&server->replicas);
+    wait_for_nodes(&server->replicas, config->directory);
     open_handles(server);
     log_event(LOG_INFO, "serving",
               "version=%s pid=%ld node=- resp=- http=%s:%u profile=replicas data=\"%s\"",
@@ -294,7 +290,7 @@ int replicas_serve(const struct replicas_config *config, char *error, size_t err
     /* Its nodes are its own, and have no users. */
     credentials_replace(bytes_of(NULL, 0), bytes_of(NULL, 0));
     struct replicas_server *server = heap_alloc(sizeof *server);
-    struct replicas *replicas = &server->replicas;
+    struct replicas_host *host = &server->host;
     int result = data_directory_open(config->directory, &server->directory, error, error_size);
     if (result != Q_OK) {
         heap_free(server);
@@ -312,16 +308,15 @@ int replicas_serve(const struct replicas_config *config, char *error, size_t err
     const bool has_room_above = port + NODE_PORTS_AWAY + NODE_PORTS <= UINT16_MAX;
     const uint32_t base = has_room_above ? port + NODE_PORTS_AWAY : port - NODE_PORTS_AWAY;
     console_profiles_mark_managed((uint16_t)base);
-    (void)snprintf(replicas->directory, sizeof replicas->directory, "%s", config->directory);
-    replicas->launch =
-        (struct dev_launch){.flags = config->flags, .flag_count = config->flag_count};
-    if (result == Q_OK &&
-        !replicas_init(replicas, config->node_count, (uint16_t)base, error, error_size)) {
+    (void)snprintf(host->directory, sizeof host->directory, "%s", config->directory);
+    host->launch = (struct dev_launch){.flags = config->flags, .flag_count = config->flag_count};
+    if (result == Q_OK && !replicas_host_init(host, &server->replicas, config->node_count,
+                                              (uint16_t)base, error, error_size)) {
         result = Q_EIO;
     }
     if (result == Q_OK) {
         serve(server, config);
-        replicas_deinit(replicas);
+        replicas_host_deinit(host);
     }
     listener_close(server->listener);
     loop_free(server->loop); /* Waits for the threads. */

@@ -2,7 +2,7 @@
 #ifndef Q_COMPAT_REPLICAS_SERVER_REPLICAS_SERVER_H
 #define Q_COMPAT_REPLICAS_SERVER_REPLICAS_SERVER_H
 
-#include "compat/replicas/server/replicas.h"
+#include "compat/replicas/server/replicas_host.h"
 #include "net/address.h"
 
 struct replicas_config {

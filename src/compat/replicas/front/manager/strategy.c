@@ -6,14 +6,10 @@
  * With one replica of each key there is nothing left to copy after the kill. So `fail` first raises
  * the factor to two, and lowers it again as soon as the cluster map has a quorum.
  */
-#include "base/os/clock.h"
 #include "base/os/log.h"
-#include "compat/replicas/server/replicas.h"
+#include "compat/replicas/front/manager/manager.h"
 
-#include <fcntl.h>
-#include <poll.h>
 #include <stdio.h>
-#include <unistd.h>
 
 #define PAUSE_MS  10
 #define SETTLE_MS 30000 /* Until replicas have moved, or a recovered node has caught up. */
@@ -37,10 +33,10 @@ _Static_assert(REPLICAS_KEYSPACE_NUMBER == 1, "CREATE says so, too");
 
 static bool may_wait(const struct replicas *replicas, uint64_t until_ms)
 {
-    if (replicas->is_stopping || clock_monotonic_ms() >= until_ms) {
+    if (replicas->is_stopping || replicas_now_ms(replicas) >= until_ms) {
         return false;
     }
-    (void)poll(NULL, 0, PAUSE_MS);
+    replicas_sleep(replicas, PAUSE_MS);
     return true;
 }
 
@@ -49,7 +45,7 @@ enum placement_result { PLACED, PLACEMENT_NO_QUORUM, PLACEMENT_TOO_SLOW };
 /* Waits until the live nodes, `out_live`, have the replicas that they are to have. */
 static enum placement_result await_placement(struct replicas *replicas, uint32_t *out_live)
 {
-    const uint64_t until_ms = clock_monotonic_ms() + SETTLE_MS;
+    const uint64_t until_ms = replicas_now_ms(replicas) + SETTLE_MS;
     do {
         struct replicas_view view;
         replicas_view_init(&view, replicas);
@@ -69,7 +65,8 @@ static enum placement_result settle(struct replicas *replicas)
 {
     uint32_t live = 0;
     const enum placement_result result = await_placement(replicas, &live);
-    if (result == PLACED && !replicas_catch_up(replicas, live, clock_monotonic_ms() + SETTLE_MS)) {
+    if (result == PLACED &&
+        !replicas_catch_up(replicas, live, replicas_now_ms(replicas) + SETTLE_MS)) {
         return PLACEMENT_TOO_SLOW;
     }
     return result;
@@ -82,7 +79,7 @@ static bool set_factor(struct replicas *replicas, uint32_t factor)
     if (factor != 0) {
         (void)snprintf(body, sizeof body, "{\"rf\":%u}", factor);
     }
-    const uint64_t until_ms = clock_monotonic_ms() + SETTLE_MS;
+    const uint64_t until_ms = replicas_now_ms(replicas) + SETTLE_MS;
     bool is_committed = false;
     do {
         struct replicas_view view;
@@ -102,31 +99,23 @@ static bool set_factor(struct replicas *replicas, uint32_t factor)
     return false;
 }
 
-/* ---- a factor of one; all of these need `changing` ---- */
+/* ---- a factor of one; all of these need REPLICAS_LOCK_CHANGE ---- */
 
 static void raise_factor(struct replicas *replicas)
 {
-    char path[PATH_MAX];
-    replicas_path(replicas, RAISED_FILE, path);
-    const int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
-    if (fd >= 0) {
-        (void)close(fd);
+    if (replicas->env.write_file(replicas->env.context, RAISED_FILE, "")) {
         (void)set_factor(replicas, 2); /* If not, the node's keys wait for its recovery. */
     }
 }
 
 static bool is_factor_raised(const struct replicas *replicas)
 {
-    char path[PATH_MAX];
-    replicas_path(replicas, RAISED_FILE, path);
-    return access(path, F_OK) == 0;
+    return replicas->env.peek_file(replicas->env.context, RAISED_FILE) >= 0;
 }
 
 static void forget_raised_factor(const struct replicas *replicas)
 {
-    char path[PATH_MAX];
-    replicas_path(replicas, RAISED_FILE, path);
-    (void)unlink(path); /* Mostly there is none. */
+    replicas->env.remove_file(replicas->env.context, RAISED_FILE);
 }
 
 /* True when it was raised, and is one again. */
@@ -167,6 +156,20 @@ enum replicas_stage replicas_open(struct replicas *replicas)
     }
     replicas_view_deinit(&view);
     return stage;
+}
+
+bool replicas_needs_repair(struct replicas *replicas)
+{
+    return !replicas->is_founded || replicas_has_joiners(replicas);
+}
+
+void replicas_repair(struct replicas *replicas)
+{
+    if (replicas->is_founded) {
+        replicas_replace_lost(replicas);
+    } else {
+        (void)replicas_open(replicas); /* Repeated until is_founded is set. */
+    }
 }
 
 /* ---- requests ---- */
@@ -214,9 +217,9 @@ static void set_strategy(struct replicas *replicas,
         answer->outcome = REPLICAS_BAD_FACTOR;
         return;
     }
-    (void)pthread_mutex_lock(&replicas->changing);
+    replicas_lock(replicas, REPLICAS_LOCK_CHANGE);
     answer->reason = change_strategy(replicas, request->is_full ? 0 : said);
-    (void)pthread_mutex_unlock(&replicas->changing);
+    replicas_unlock(replicas, REPLICAS_LOCK_CHANGE);
     answer->outcome = answer->reason == NULL ? REPLICAS_DONE : REPLICAS_UNAVAILABLE;
     /* Clients hear the factor that they have said, also where all nodes have every key. */
     if (!request->is_full || (request->factor != 0 && said <= NODES_MAX)) {
@@ -242,7 +245,7 @@ static void kill_when_replicated(struct replicas *replicas, size_t place)
     }
     if (others != 0) {
         /* Too slow: the node fails all the same, as a real one would. */
-        (void)replicas_catch_up(replicas, others, clock_monotonic_ms() + REPLICAS_PATIENCE_MS);
+        (void)replicas_catch_up(replicas, others, replicas_now_ms(replicas) + REPLICAS_PATIENCE_MS);
     }
     replicas_kill(replicas, place);
 }
@@ -254,7 +257,7 @@ static void fail(struct replicas *replicas, size_t place)
         return;
     }
     uint32_t live = 0;
-    (void)pthread_mutex_lock(&replicas->changing);
+    replicas_lock(replicas, REPLICAS_LOCK_CHANGE);
     const bool is_full = replicas_is_full(replicas);
     if (!is_full && has_single_copies(replicas)) {
         raise_factor(replicas);
@@ -265,7 +268,7 @@ static void fail(struct replicas *replicas, size_t place)
     if (!is_full && settle(replicas) == PLACEMENT_TOO_SLOW) {
         log_event(LOG_WARN, "repair_unfinished", "node=%zu", place);
     }
-    (void)pthread_mutex_unlock(&replicas->changing);
+    replicas_unlock(replicas, REPLICAS_LOCK_CHANGE);
 }
 
 static const char *explain_late_recovery(struct replicas *replicas, size_t place)
@@ -286,7 +289,7 @@ static const char *recover(struct replicas *replicas, size_t place)
 {
     bool needs_replicas = !replicas_has_data(replicas, place);
     replicas_revive(replicas, place);
-    const uint64_t until_ms = clock_monotonic_ms() + SETTLE_MS;
+    const uint64_t until_ms = replicas_now_ms(replicas) + SETTLE_MS;
     if (!replicas_catch_up(replicas, 1U << place, until_ms)) {
         return explain_late_recovery(replicas, place);
     }
@@ -294,9 +297,9 @@ static const char *recover(struct replicas *replicas, size_t place)
         return "Another request has failed the node during its recovery";
     }
     if (is_factor_raised(replicas)) {
-        (void)pthread_mutex_lock(&replicas->changing);
+        replicas_lock(replicas, REPLICAS_LOCK_CHANGE);
         needs_replicas = restore_factor(replicas) || needs_replicas;
-        (void)pthread_mutex_unlock(&replicas->changing);
+        replicas_unlock(replicas, REPLICAS_LOCK_CHANGE);
     }
     if ((needs_replicas || replicas_is_full(replicas)) && settle(replicas) == PLACEMENT_TOO_SLOW) {
         return "The node serves; replicas are still being moved";

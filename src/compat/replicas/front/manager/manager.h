@@ -14,11 +14,8 @@
  * steps depend on each other, so callbacks would say the same in three times the text. The loop
  * only reads requests and writes answers; it never waits.
  *
- *   client ──> loop (replicas_server.c) ──> pool: replicas_carry_out ──> nodes
- *                                                 replicas_keys.c        RESP
- *                                                 replicas_strategy.c    HTTP: replicas_view.c,
- *                                                 replicas_members.c     replicas_catch_up.c
- *                                                 replicas_nodes.c       fork, kill, wait
+ * This folder has the decisions, and reaches the machine only through struct replicas_env. So the
+ * simulator runs it too, with a fiber in place of each thread.
  *
  * Keys are in one leaderless keyspace on a consistent-hash ring. The strategy is its number of
  * replicas: all nodes (`full`) or fewer (`consistent`). So a switch moves replicas while keys are
@@ -27,15 +24,13 @@
  * Nobody else writes these keys, so this process can say that a key exists already: it lets one
  * writer of a key in at a time.
  */
-#ifndef Q_COMPAT_REPLICAS_SERVER_REPLICAS_H
-#define Q_COMPAT_REPLICAS_SERVER_REPLICAS_H
+#ifndef Q_COMPAT_REPLICAS_FRONT_MANAGER_MANAGER_H
+#define Q_COMPAT_REPLICAS_FRONT_MANAGER_MANAGER_H
 
-#include "cli/resp_connection.h"
+#include "compat/replicas/front/manager/env.h"
 #include "compat/replicas/front/replicas.h"
-#include "server/dev/dev_child.h"
 
 #include <jansson.h>
-#include <pthread.h>
 #include <stdatomic.h>
 
 #define REPLICAS_KEYSPACE        "replicas"
@@ -46,10 +41,12 @@
 #define REPLICAS_ASK_MS 2000
 /* Connections kept for the next request, to each node: as many as there are threads. */
 #define REPLICAS_CONNECTIONS_MAX 16
-#define REPLICAS_KEY_LOCKS       64
 
 struct replicas_node {
-    struct dev_child child;
+    char peer[32];   /* Its peer address; the owner sets it. */
+    bool is_running; /* It has a process that has not been reaped. */
+    uint64_t started_at_ms;
+    uint64_t restart_at_ms;
     atomic_uint member; /* Its number in the cluster map; 0 = not known yet. */
     bool is_failed;     /* Somebody wants it dead. */
     bool is_empty;      /* It was started without data, and is not a member yet. */
@@ -59,38 +56,52 @@ struct replicas_node {
     bool predates_founding;
     bool is_placeholder; /* It is failed and has no data; its process only says so to the others. */
     size_t killers;      /* Threads that wait for the end of its process. */
-    struct resp_connection *kept[REPLICAS_CONNECTIONS_MAX]; /* Owned. */
+    struct replicas_connection *kept[REPLICAS_CONNECTIONS_MAX]; /* Owned. */
     size_t kept_count;
 };
 
+/* The owner zeroes it, sets `env`, and calls replicas_find_members. */
 struct replicas {
-    char directory[PATH_MAX];
-    char program[PATH_MAX];
-    char cluster[NODES_MAX * 24];
-    struct dev_launch launch;
+    struct replicas_env env;
     size_t count;
     atomic_bool is_stopping;
     atomic_bool is_founded; /* A node without data must not found a cluster. */
-    /* Has the main thread call replicas_look_after soon. Under `lock`; NULL without a loop. */
+    /* Has the main thread call replicas_look_after soon. Under the state lock; NULL without a loop.
+     */
     void (*wake)(void *context);
     void *wake_context;
-    pthread_mutex_t changing; /* One failure or change of strategy at a time. */
-    pthread_mutex_t lock; /* Of what follows. Held for short steps, never while a node is asked. */
+    /* The rest is under the state lock. */
     struct replicas_node nodes[NODES_MAX];
-    int64_t map_version;                           /* The newest that was seen, ... */
-    bool is_full;                                  /* ... and its strategy. */
-    pthread_mutex_t key_locks[REPLICAS_KEY_LOCKS]; /* By hash: one writer of a key at a time. */
+    int64_t map_version; /* The newest that was seen, ... */
+    bool is_full;        /* ... and its strategy. */
 };
 
-/* replicas_nodes.c: the processes, by their place in `nodes`, which clients see. */
-/* At least `count` nodes; more when the cluster has more. False: `error` says why. */
-bool replicas_init(
-    struct replicas *replicas, size_t count, uint16_t base_port, char *error, size_t error_size);
+static inline uint64_t replicas_now_ms(const struct replicas *replicas)
+{
+    return replicas->env.monotonic_ms(replicas->env.context);
+}
+
+static inline void replicas_sleep(const struct replicas *replicas, uint32_t time_ms)
+{
+    replicas->env.sleep(replicas->env.context, time_ms);
+}
+
+static inline void replicas_lock(const struct replicas *replicas, size_t lock)
+{
+    replicas->env.lock(replicas->env.context, lock);
+}
+
+static inline void replicas_unlock(const struct replicas *replicas, size_t lock)
+{
+    replicas->env.unlock(replicas->env.context, lock);
+}
+
+/* nodes.c: the processes, by their place in `nodes`, which clients see. */
 /* Starts whoever is to run and does not. Called again and again, by the main thread alone: a node
  * dies with the thread that has started it. */
 void replicas_look_after(struct replicas *replicas);
-/* Ends all nodes, in order if they can, and lets go of everything. */
-void replicas_deinit(struct replicas *replicas);
+/* Closes its connections, and lets requests end early. The owner ends the processes. */
+void replicas_stop(struct replicas *replicas);
 /* SIGKILL; it stays dead until replicas_revive, which has it started and does not wait. */
 void replicas_kill(struct replicas *replicas, size_t place);
 void replicas_revive(struct replicas *replicas, size_t place);
@@ -105,12 +116,13 @@ bool replicas_is_full(struct replicas *replicas);
 size_t replicas_order_live(struct replicas *replicas, uint32_t *places, size_t count);
 /* The page /status of a node that serves; NULL when it does not. The caller owns it. */
 json_t *replicas_status(struct replicas *replicas, size_t place);
-/* HOST:PORT of its native HTTP pages. */
-void replicas_http_address(const struct replicas *replicas, size_t place, char out[32]);
+/* A page of a live member; NULL unless it answers 200 with JSON. The caller owns it. */
+json_t *replicas_get(struct replicas *replicas,
+                     size_t place,
+                     const char *path,
+                     uint32_t timeout_ms);
 
-/* replicas_members.c */
-/* Of a file in the data directory. */
-void replicas_path(const struct replicas *replicas, const char *name, char out[PATH_MAX]);
+/* members.c */
 /* Sets `count` and `is_founded` from the data directory. */
 void replicas_find_members(struct replicas *replicas, size_t requested);
 void replicas_note_founded(struct replicas *replicas);
@@ -127,7 +139,7 @@ bool replicas_has_joiners(struct replicas *replicas);
 /* One attempt for each joining node whose address a member has; blocks. */
 void replicas_replace_lost(struct replicas *replicas);
 
-/* replicas_view.c: the newest cluster map that a live node has, and who is live in it. */
+/* view.c: the newest cluster map that a live node has, and who is live in it. */
 struct replicas_view {
     json_t *map; /* Owned. NULL: no node has answered. */
     bool has_keyspace;
@@ -141,8 +153,8 @@ struct replicas_view {
 /* Asks the nodes, and refreshes their member numbers and the strategy in `replicas`. */
 void replicas_view_init(struct replicas_view *view, struct replicas *replicas);
 void replicas_view_deinit(struct replicas_view *view);
-/* The normal member with that peer port; 0 = none. */
-uint32_t replicas_view_member_at(const struct replicas_view *view, unsigned peer_port);
+/* The normal member with that peer address; 0 = none. */
+uint32_t replicas_view_member_at(const struct replicas_view *view, const char *peer);
 /* A majority of the map's voters is live. */
 bool replicas_view_has_quorum(const struct replicas_view *view);
 /* Every shard has enough live replicas to be moved. */
@@ -151,6 +163,9 @@ bool replicas_view_can_move(const struct replicas_view *view);
 bool replicas_view_is_placed(const struct replicas_view *view);
 /* Alive, and not waiting for its keys after a start without data. May ask the nodes. */
 bool replicas_is_restored(struct replicas *replicas, size_t place);
+/* An integer member of a JSON object; 0 if there is none. */
+int64_t replicas_json_number(const json_t *object, const char *name);
+bool replicas_json_has(const json_t *array, int64_t number);
 /* Whether an element of `shards` of a map or a status page is of REPLICAS_KEYSPACE. */
 bool replicas_is_own_shard(const json_t *shard);
 /* Asks one node after the other for a change of the map. The status of the answer that counts; 503
@@ -160,12 +175,14 @@ int replicas_change_map(struct replicas *replicas,
                         const char *path,
                         const char *body);
 
-/* replicas_catch_up.c */
+/* catch_up.c */
 /* Waits until the `required` places (bits) serve or are failed, and every node that serves has what
  * the others had. Looks at least once; false when `until_ms` has passed. */
 bool replicas_catch_up(struct replicas *replicas, uint32_t required, uint64_t until_ms);
 
-/* replicas_keys.c */
+/* keys.c */
+/* NULL is fine. */
+void replicas_disconnect(struct replicas *replicas, struct replicas_connection *connection);
 /* Creates a key, or for REPLICAS_UPDATE replaces the value of an existing one. */
 void replicas_write(struct replicas *replicas,
                     const struct replicas_request *request,
@@ -181,7 +198,7 @@ void replicas_nodes_for_key(struct replicas *replicas,
                             const struct replicas_request *request,
                             struct replicas_answer *answer);
 
-/* replicas_strategy.c */
+/* strategy.c */
 enum replicas_stage {
     REPLICAS_STARTING,
     REPLICAS_SERVING, /* Some nodes serve the keyspace. */
@@ -190,6 +207,10 @@ enum replicas_stage {
 /* One step of the start, or of a new one after all data was deleted: replaces lost members, and
  * makes the keyspace if there is none. */
 enum replicas_stage replicas_open(struct replicas *replicas);
+/* Whether the cluster is to be founded anew, or has lost members to replace. */
+bool replicas_needs_repair(struct replicas *replicas);
+/* One attempt at that; blocks. One thread at a time. */
+void replicas_repair(struct replicas *replicas);
 /* Whatever is asked for; blocks. Any thread. */
 void replicas_carry_out(struct replicas *replicas,
                         const struct replicas_request *request,

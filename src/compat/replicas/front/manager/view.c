@@ -1,14 +1,35 @@
 /* The cluster map as the profile `replicas` reads and changes it, over the nodes' HTTP pages. */
-#include "base/err.h"
-#include "cli/cluster_client.h"
-#include "cli/http_client.h"
-#include "compat/replicas/server/replicas.h"
-#include "core/cluster/map.h"
-
-#include <stdio.h>
+#include "compat/replicas/front/manager/manager.h"
+#include "node/context/facts.h"
 
 /* A node that stalls for some seconds must not be taken for a cluster without a quorum. */
 #define MAP_TIMEOUT_MS 5000
+
+int64_t replicas_json_number(const json_t *object, const char *name)
+{
+    return json_integer_value(json_object_get(object, name));
+}
+
+bool replicas_json_has(const json_t *array, int64_t number)
+{
+    bool has = false;
+    for (size_t i = 0; i < json_array_size(array) && !has; i++) {
+        has = json_integer_value(json_array_get(array, i)) == number;
+    }
+    return has;
+}
+
+/* NULL if the map has no such member. */
+static const json_t *find_member(const json_t *map, int64_t number)
+{
+    const json_t *members = json_object_get(map, "nodes");
+    size_t i = 0;
+    while (i < json_array_size(members) &&
+           replicas_json_number(json_array_get(members, i), "number") != number) {
+        i++;
+    }
+    return json_array_get(members, i);
+}
 
 bool replicas_is_own_shard(const json_t *shard)
 {
@@ -24,7 +45,7 @@ static bool has_text(const json_t *object, const char *name, const char *text)
 
 static bool has_state(const json_t *map, int64_t member, const char *state)
 {
-    return has_text(cluster_node(map, member), "state", state);
+    return has_text(find_member(map, member), "state", state);
 }
 
 static const json_t *find_keyspace(const json_t *map, const char *name)
@@ -38,15 +59,13 @@ static const json_t *find_keyspace(const json_t *map, const char *name)
     return NULL;
 }
 
-uint32_t replicas_view_member_at(const struct replicas_view *view, unsigned peer_port)
+uint32_t replicas_view_member_at(const struct replicas_view *view, const char *peer)
 {
-    char address[32];
-    (void)snprintf(address, sizeof address, "127.0.0.1:%u", peer_port);
     const json_t *members = json_object_get(view->map, "nodes");
     for (size_t i = 0; i < json_array_size(members); i++) {
         const json_t *member = json_array_get(members, i);
-        if (has_text(member, "address", address) && has_text(member, "state", "normal")) {
-            return (uint32_t)cluster_number(member, "number");
+        if (has_text(member, "address", peer) && has_text(member, "state", "normal")) {
+            return (uint32_t)replicas_json_number(member, "number");
         }
     }
     return 0;
@@ -56,14 +75,11 @@ uint32_t replicas_view_member_at(const struct replicas_view *view, unsigned peer
 static void fetch_maps(struct replicas_view *view, struct replicas *replicas)
 {
     for (size_t i = 0; i < replicas->count; i++) {
-        char address[32];
-        replicas_http_address(replicas, i, address);
-        const struct cluster_client client = {.http = address, .timeout_ms = MAP_TIMEOUT_MS};
-        json_t *map = replicas_is_member(replicas, i) ? cluster_fetch(&client, NULL) : NULL;
+        json_t *map = replicas_get(replicas, i, "/v1/cluster", MAP_TIMEOUT_MS);
         if (map != NULL) {
-            replicas->nodes[i].member = (uint32_t)cluster_number(map, "self");
+            replicas->nodes[i].member = (uint32_t)replicas_json_number(map, "self");
         }
-        if (cluster_number(map, "version") > cluster_number(view->map, "version")) {
+        if (replicas_json_number(map, "version") > replicas_json_number(view->map, "version")) {
             json_decref(view->map);
             view->map = map;
         } else {
@@ -79,7 +95,7 @@ void replicas_view_init(struct replicas_view *view, struct replicas *replicas)
     for (size_t i = 0; i < replicas->count; i++) {
         struct replicas_node *node = &replicas->nodes[i];
         if (node->member == 0 && replicas_has_data(replicas, i)) {
-            node->member = replicas_view_member_at(view, node->child.port + 2U);
+            node->member = replicas_view_member_at(view, node->peer);
         }
         if (replicas_is_member(replicas, i) && has_state(view->map, node->member, "normal")) {
             view->live[view->live_count++] = node->member;
@@ -90,14 +106,14 @@ void replicas_view_init(struct replicas_view *view, struct replicas *replicas)
     const json_t *keyspace = find_keyspace(view->map, REPLICAS_KEYSPACE);
     view->is_default_everywhere = has_text(find_keyspace(view->map, "default"), "rf", "all");
     view->has_keyspace = keyspace != NULL;
-    view->factor = (uint32_t)cluster_number(keyspace, "rf"); /* 0 of "all". */
-    const int64_t version = cluster_number(view->map, "version");
-    (void)pthread_mutex_lock(&replicas->lock);
+    view->factor = (uint32_t)replicas_json_number(keyspace, "rf"); /* 0 of "all". */
+    const int64_t version = replicas_json_number(view->map, "version");
+    replicas_lock(replicas, REPLICAS_LOCK_STATE);
     if (view->has_keyspace && version > replicas->map_version) {
         replicas->map_version = version;
         replicas->is_full = view->factor == 0;
     }
-    (void)pthread_mutex_unlock(&replicas->lock);
+    replicas_unlock(replicas, REPLICAS_LOCK_STATE);
 }
 
 void replicas_view_deinit(struct replicas_view *view)
@@ -110,7 +126,7 @@ static size_t count_live(const struct replicas_view *view, const json_t *members
 {
     size_t count = 0;
     for (size_t i = 0; i < view->live_count; i++) {
-        count += cluster_list_has(members, view->live[i]) ? 1 : 0;
+        count += replicas_json_has(members, view->live[i]) ? 1 : 0;
     }
     return count;
 }
@@ -153,7 +169,7 @@ static bool is_placed(const struct replicas_view *view, const json_t *shard, siz
     const json_t *target = json_object_get(shard, "target");
     bool is_at_target = json_array_size(members) == json_array_size(target);
     for (size_t i = 0; i < json_array_size(target) && is_at_target; i++) {
-        is_at_target = cluster_list_has(members, json_integer_value(json_array_get(target, i)));
+        is_at_target = replicas_json_has(members, json_integer_value(json_array_get(target, i)));
     }
     const size_t possible = wanted < view->live_count ? wanted : view->live_count;
     return is_at_target && json_array_size(members) <= wanted &&
@@ -166,7 +182,7 @@ static bool holds_keys(const struct replicas_view *view, uint32_t member)
     for (size_t i = 0; i < json_array_size(shards); i++) {
         const json_t *shard = json_array_get(shards, i);
         if (replicas_is_own_shard(shard) &&
-            cluster_list_has(json_object_get(shard, "replicas"), member)) {
+            replicas_json_has(json_object_get(shard, "replicas"), member)) {
             return true;
         }
     }
@@ -201,10 +217,10 @@ bool replicas_view_is_placed(const struct replicas_view *view)
 /* One of the members has the address of `member`: it is that one, or a predecessor. */
 static bool has_address_of(const struct replicas_view *view, const json_t *members, uint32_t member)
 {
-    const json_t *address = json_object_get(cluster_node(view->map, member), "address");
+    const json_t *address = json_object_get(find_member(view->map, member), "address");
     for (size_t i = 0; i < json_array_size(members); i++) {
         const json_t *other =
-            cluster_node(view->map, json_integer_value(json_array_get(members, i)));
+            find_member(view->map, json_integer_value(json_array_get(members, i)));
         if (json_equal(json_object_get(other, "address"), address)) {
             return true;
         }
@@ -220,7 +236,7 @@ static bool has_its_shards(const struct replicas_view *view, uint32_t member)
         const bool is_due =
             view->factor == 0 || has_address_of(view, json_object_get(shard, "target"), member);
         if (replicas_is_own_shard(shard) && is_due &&
-            !cluster_list_has(json_object_get(shard, "replicas"), member)) {
+            !replicas_json_has(json_object_get(shard, "replicas"), member)) {
             return false;
         }
     }
@@ -246,22 +262,15 @@ int replicas_change_map(struct replicas *replicas,
                         const char *path,
                         const char *body)
 {
+    const struct replicas_http_call call = {method, path, body, REPLICAS_PATIENCE_MS};
     for (size_t i = 0; i < replicas->count; i++) {
-        char address[32];
-        char error[200];
-        struct http_answer answer;
-        replicas_http_address(replicas, i, address);
-        const struct http_call call = {.address = address,
-                                       .method = method,
-                                       .path = path,
-                                       .body = bytes_of_text(body),
-                                       .timeout_ms = REPLICAS_PATIENCE_MS};
-        if (replicas_is_member(replicas, i) &&
-            http_call(&call, &answer, error, sizeof error) == Q_OK) {
-            buf_deinit(&answer.body);
-            if (answer.status < 500) {
-                return answer.status;
-            }
+        struct buf answer = {0};
+        const int status = replicas_is_member(replicas, i)
+                               ? replicas->env.http(replicas->env.context, i, &call, &answer)
+                               : 0;
+        buf_deinit(&answer);
+        if (status != 0 && status < 500) {
+            return status;
         }
     }
     return 503;

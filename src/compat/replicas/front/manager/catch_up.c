@@ -4,11 +4,8 @@
  * vectors are compared rather than backlogs: a node's backlog has only its own writes, not those
  * that it passes on for a node that is down.
  */
-#include "base/os/clock.h"
-#include "cli/cluster_client.h"
-#include "compat/replicas/server/replicas.h"
+#include "compat/replicas/front/manager/manager.h"
 
-#include <poll.h>
 #include <stdio.h>
 
 #define PAUSE_MS 4
@@ -80,15 +77,16 @@ static bool covers(const json_t *vector, const json_t *goal)
 
 static bool has_reached(const json_t *status, const json_t *goal)
 {
-    bool has = cluster_number(status, "map_version") >= cluster_number(goal, "map_version");
+    bool has =
+        replicas_json_number(status, "map_version") >= replicas_json_number(goal, "map_version");
     const json_t *shards = json_object_get(status, "shards");
     for (size_t i = 0; i < json_array_size(shards) && has; i++) {
         const json_t *shard = json_array_get(shards, i);
-        const int64_t id = cluster_number(shard, "id");
-        has =
-            !replicas_is_own_shard(shard) ||
-            !cluster_list_has(json_object_get(shard, "replicas"), cluster_number(status, "self")) ||
-            covers(vector_of(status, id), vector_of(goal, id));
+        const int64_t id = replicas_json_number(shard, "id");
+        has = !replicas_is_own_shard(shard) ||
+              !replicas_json_has(json_object_get(shard, "replicas"),
+                                 replicas_json_number(status, "self")) ||
+              covers(vector_of(status, id), vector_of(goal, id));
     }
     return has;
 }
@@ -115,17 +113,17 @@ bool replicas_catch_up(struct replicas *replicas, uint32_t required, uint64_t un
         const bool is_fetched = fetch(replicas, required, &now);
         is_done = is_fetched &&
                   (have_reached(&now, &now) || (renew_at_ms != 0 && have_reached(&now, &goal)));
-        if (is_fetched && clock_monotonic_ms() >= renew_at_ms) {
+        if (is_fetched && replicas_now_ms(replicas) >= renew_at_ms) {
             release(&goal);
             goal = now;
-            renew_at_ms = clock_monotonic_ms() + SNAPSHOT_LIFE_MS;
+            renew_at_ms = replicas_now_ms(replicas) + SNAPSHOT_LIFE_MS;
         } else {
             release(&now);
         }
-        if (is_done || replicas->is_stopping || clock_monotonic_ms() >= until_ms) {
+        if (is_done || replicas->is_stopping || replicas_now_ms(replicas) >= until_ms) {
             break;
         }
-        (void)poll(NULL, 0, PAUSE_MS);
+        replicas_sleep(replicas, PAUSE_MS);
     }
     release(&goal);
     return is_done;

@@ -5,26 +5,18 @@
  * member has its address, that member has lost its directory, and this process has it replaced.
  */
 #include "base/os/log.h"
-#include "compat/replicas/server/replicas.h"
+#include "compat/replicas/front/manager/manager.h"
 
 #include <stdio.h>
-#include <unistd.h>
 
 /* The number of nodes in decimal. Its presence says that the cluster has been founded. */
 #define COUNT_FILE "nodes"
-
-void replicas_path(const struct replicas *replicas, const char *name, char out[PATH_MAX])
-{
-    (void)snprintf(out, PATH_MAX, "%.*s/%.60s", PATH_MAX - 64, replicas->directory, name);
-}
+/* Exists while a node that started empty lacks its keys. */
+#define REFILLING_FILE "node-%zu/refilling"
 
 static bool has_file(const struct replicas *replicas, size_t place, const char *file)
 {
-    char name[48];
-    char path[PATH_MAX];
-    (void)snprintf(name, sizeof name, "node-%zu/data/%s", place, file);
-    replicas_path(replicas, name, path);
-    return access(path, F_OK) == 0;
+    return replicas->env.node_has_file(replicas->env.context, place, file);
 }
 
 bool replicas_has_data(const struct replicas *replicas, size_t place)
@@ -38,62 +30,41 @@ bool replicas_is_erased(const struct replicas *replicas, size_t place)
     return !has_file(replicas, place, has_never_joined ? "map" : ".");
 }
 
-static void refilling_path(const struct replicas *replicas, size_t place, char out[PATH_MAX])
-{
-    char name[48];
-    (void)snprintf(name, sizeof name, "node-%zu/refilling", place);
-    replicas_path(replicas, name, out);
-}
-
 void replicas_note_starting(struct replicas *replicas, size_t place)
 {
-    char path[PATH_MAX];
-    refilling_path(replicas, place, path);
+    const struct replicas_env *env = &replicas->env;
+    char name[48];
+    (void)snprintf(name, sizeof name, REFILLING_FILE, place);
     const bool is_empty = !replicas_has_data(replicas, place);
-    FILE *file = is_empty ? fopen(path, "we") : NULL; /* If it fails, so does the start. */
-    if (file != NULL) {
-        (void)fclose(file);
+    if (is_empty) {
+        (void)env->write_file(env->context, name, ""); /* If it fails, so does the start. */
     }
-    replicas->nodes[place].is_refilling = is_empty || access(path, F_OK) == 0;
+    replicas->nodes[place].is_refilling = is_empty || env->peek_file(env->context, name) >= 0;
 }
 
 void replicas_note_refilled(struct replicas *replicas, size_t place)
 {
-    char path[PATH_MAX];
-    refilling_path(replicas, place, path);
-    (void)unlink(path); /* If it stays, the next start checks the node's shards again. */
+    char name[48];
+    (void)snprintf(name, sizeof name, REFILLING_FILE, place);
+    /* If the file stays, the next start checks the node's shards again. */
+    replicas->env.remove_file(replicas->env.context, name);
     replicas->nodes[place].is_refilling = false;
 }
 
-/* 0 when there is no valid file. */
+/* 0 when there is no valid file. NODES_MAX has one digit. */
 static size_t load_count(const struct replicas *replicas)
 {
-    char path[PATH_MAX];
-    replicas_path(replicas, COUNT_FILE, path);
-    FILE *file = fopen(path, "re");
-    if (file == NULL) {
-        return 0;
-    }
-    const int digit = fgetc(file); /* NODES_MAX has one. */
-    (void)fclose(file);
+    const int digit = replicas->env.peek_file(replicas->env.context, COUNT_FILE);
     return digit >= '1' && digit <= '0' + NODES_MAX ? (size_t)(digit - '0') : 0;
 }
 
 void replicas_note_founded(struct replicas *replicas)
 {
-    char path[PATH_MAX];
-    char fresh[PATH_MAX];
-    replicas_path(replicas, COUNT_FILE, path);
-    replicas_path(replicas, COUNT_FILE ".new", fresh);
+    char text[24];
+    (void)snprintf(text, sizeof text, "%zu\n", replicas->count);
     replicas->is_founded = true;
-    FILE *file = fopen(fresh, "we");
-    if (file == NULL) {
-        return; /* Without the file, the next start goes by the nodes' directories. */
-    }
-    const bool is_written = fprintf(file, "%zu\n", replicas->count) > 0;
-    if (fclose(file) == 0 && is_written) {
-        (void)rename(fresh, path);
-    }
+    /* Without the file, the next start goes by the nodes' directories. */
+    (void)replicas->env.write_file(replicas->env.context, COUNT_FILE, text);
 }
 
 void replicas_find_members(struct replicas *replicas, size_t requested)
@@ -123,10 +94,10 @@ void replicas_find_members(struct replicas *replicas, size_t requested)
 bool replicas_is_joining(struct replicas *replicas, size_t place)
 {
     struct replicas_node *node = &replicas->nodes[place];
-    (void)pthread_mutex_lock(&replicas->lock);
+    replicas_lock(replicas, REPLICAS_LOCK_STATE);
     node->is_empty = node->is_empty && !replicas_has_data(replicas, place);
-    const bool is_joining = node->is_empty && node->child.pid != 0;
-    (void)pthread_mutex_unlock(&replicas->lock);
+    const bool is_joining = node->is_empty && node->is_running;
+    replicas_unlock(replicas, REPLICAS_LOCK_STATE);
     return is_joining;
 }
 
@@ -147,13 +118,13 @@ void replicas_replace_lost(struct replicas *replicas)
     struct replicas_view view;
     replicas_view_init(&view, replicas);
     for (size_t i = 0; i < replicas->count && replicas_view_has_quorum(&view); i++) {
-        const unsigned port = replicas->nodes[i].child.port + 2U;
-        const uint32_t old = replicas_view_member_at(&view, port);
+        const char *peer = replicas->nodes[i].peer;
+        const uint32_t old = replicas_view_member_at(&view, peer);
         /* In this order: a newcomer has its data before it becomes a normal member. */
         if (old != 0 && replicas_is_joining(replicas, i) && !replicas->is_stopping) {
             char body[48];
             char path[64];
-            (void)snprintf(body, sizeof body, "{\"address\":\"127.0.0.1:%u\"}", port);
+            (void)snprintf(body, sizeof body, "{\"address\":\"%.31s\"}", peer);
             (void)snprintf(path, sizeof path, "/v1/cluster/nodes/%u/replace", old);
             (void)replicas_change_map(replicas, "POST", path, body); /* Or next time. */
         }

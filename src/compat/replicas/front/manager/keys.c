@@ -13,13 +13,9 @@
  * The node that has run longest is asked first. It has missed the least, and its clock is not
  * waiting out the reservation of an earlier process.
  */
-#include "base/err.h"
 #include "base/hash.h"
-#include "base/os/clock.h"
-#include "compat/replicas/server/replicas.h"
-
-#include <poll.h>
-#include <stdio.h>
+#include "base/os/heap.h"
+#include "compat/replicas/front/manager/manager.h"
 
 #define WORDS_MAX 6
 #define PAUSE_MS  20
@@ -56,48 +52,61 @@ enum found {
 
 /* ---- questions to a node ---- */
 
-static struct resp_connection *take_kept(struct replicas_node *node, pthread_mutex_t *lock)
+static bool is_error(const struct replicas_connection *connection, const char *prefix)
 {
-    (void)pthread_mutex_lock(lock);
-    struct resp_connection *kept = node->kept_count > 0 ? node->kept[--node->kept_count] : NULL;
-    (void)pthread_mutex_unlock(lock);
+    return connection->items[0].type == RESP_TYPE_ERROR &&
+           bytes_starts_with(connection->items[0].bytes, prefix);
+}
+
+void replicas_disconnect(struct replicas *replicas, struct replicas_connection *connection)
+{
+    if (connection != NULL) {
+        replicas->env.disconnect(replicas->env.context, connection->transport);
+        heap_free(connection);
+    }
+}
+
+static struct replicas_connection *take_kept(struct replicas *replicas, struct replicas_node *node)
+{
+    replicas_lock(replicas, REPLICAS_LOCK_STATE);
+    struct replicas_connection *kept = node->kept_count > 0 ? node->kept[--node->kept_count] : NULL;
+    replicas_unlock(replicas, REPLICAS_LOCK_STATE);
     return kept;
 }
 
-static void keep(struct replicas *replicas, size_t place, struct resp_connection *connection)
+static void keep(struct replicas *replicas, size_t place, struct replicas_connection *connection)
 {
     struct replicas_node *node = &replicas->nodes[place];
-    (void)pthread_mutex_lock(&replicas->lock);
+    replicas_lock(replicas, REPLICAS_LOCK_STATE);
     if (node->kept_count < REPLICAS_CONNECTIONS_MAX && !node->is_failed && !replicas->is_stopping) {
         node->kept[node->kept_count++] = connection;
         connection = NULL;
     }
-    (void)pthread_mutex_unlock(&replicas->lock);
-    resp_connection_free(connection);
+    replicas_unlock(replicas, REPLICAS_LOCK_STATE);
+    replicas_disconnect(replicas, connection);
 }
 
 /* Sends a read, possibly twice. The connection has the reply; `keep` it. NULL: no answer. */
-static struct resp_connection *ask(struct replicas *replicas,
-                                   size_t place,
-                                   const struct bytes *words,
-                                   size_t count)
+static struct replicas_connection *ask(struct replicas *replicas,
+                                       size_t place,
+                                       const struct bytes *words,
+                                       size_t count)
 {
     struct replicas_node *node = &replicas->nodes[place];
-    struct resp_connection *kept = take_kept(node, &replicas->lock);
-    if (kept != NULL && resp_connection_ask(kept, words, count, REPLICAS_ASK_MS) == Q_OK) {
+    struct replicas_connection *kept = take_kept(replicas, node);
+    if (kept != NULL && replicas->env.ask(replicas->env.context, kept, words, count)) {
         return kept;
     }
     /* It may have been of a process that is gone. */
-    resp_connection_free(kept);
-    char address[32];
-    char error[200];
-    struct resp_connection *fresh = NULL;
-    (void)snprintf(address, sizeof address, "127.0.0.1:%u", (unsigned)node->child.port);
-    char keyspace[8];
-    (void)snprintf(keyspace, sizeof keyspace, "%d", REPLICAS_KEYSPACE_NUMBER);
-    (void)resp_connection_open(address, keyspace, REPLICAS_ASK_MS, &fresh, error, sizeof error);
-    if (fresh != NULL && resp_connection_ask(fresh, words, count, REPLICAS_ASK_MS) != Q_OK) {
-        resp_connection_free(fresh);
+    replicas_disconnect(replicas, kept);
+    void *transport = replicas->env.connect(replicas->env.context, place);
+    if (transport == NULL) {
+        return NULL;
+    }
+    struct replicas_connection *fresh = heap_alloc(sizeof *fresh);
+    fresh->transport = transport;
+    if (!replicas->env.ask(replicas->env.context, fresh, words, count)) {
+        replicas_disconnect(replicas, fresh);
         return NULL;
     }
     return fresh;
@@ -107,7 +116,7 @@ static struct resp_connection *ask(struct replicas *replicas,
 
 /* They are the last thing that Q.EXPLAIN says. False: one of them is not known here. */
 static bool read_holding(const struct replicas *replicas,
-                         const struct resp_connection *connection,
+                         const struct replicas_connection *connection,
                          struct holding *out)
 {
     size_t at = connection->item_count;
@@ -137,7 +146,7 @@ static bool find_holding(struct replicas *replicas, struct bytes key, struct hol
     const size_t live = replicas_order_live(replicas, places, replicas->count);
     out->count = 0;
     for (size_t i = 0; i < live && out->count == 0; i++) {
-        struct resp_connection *connection = ask(replicas, places[i], words, 3);
+        struct replicas_connection *connection = ask(replicas, places[i], words, 3);
         if (connection != NULL) {
             if (!read_holding(replicas, connection, out)) {
                 struct replicas_view view;
@@ -170,23 +179,23 @@ static size_t words_of(const struct command *command, enum reach reach, struct b
     return command->value.size > 0 ? 6 : 5;
 }
 
-static struct resp_connection *read_at(struct replicas *replicas,
-                                       size_t place,
-                                       const struct command *command)
+static struct replicas_connection *read_at(struct replicas *replicas,
+                                           size_t place,
+                                           const struct command *command)
 {
     struct bytes words[WORDS_MAX];
     const size_t count = words_of(command, REACH_ONE, words);
     return ask(replicas, place, words, count);
 }
 
-static enum found judge(const struct resp_connection *connection)
+static enum found judge(const struct replicas_connection *connection)
 {
     const struct resp_reply_item *reply = &connection->items[0];
-    if (resp_connection_failed(connection, "CLUSTERDOWN split brain:")) {
+    if (is_error(connection, "CLUSTERDOWN split brain:")) {
         return FOUND_SPLIT_BRAIN;
     }
     if (reply->type == RESP_TYPE_ERROR) {
-        return resp_connection_failed(connection, "WRONGTYPE") ? FOUND_OTHER_TYPE : FOUND_NOBODY;
+        return is_error(connection, "WRONGTYPE") ? FOUND_OTHER_TYPE : FOUND_NOBODY;
     }
     return reply->type == RESP_TYPE_NIL ? FOUND_NOTHING : FOUND_DONE;
 }
@@ -194,9 +203,9 @@ static enum found judge(const struct resp_connection *connection)
 /* Identifies the node's process; 0 = none runs. */
 static uint64_t process_of(struct replicas *replicas, size_t place)
 {
-    (void)pthread_mutex_lock(&replicas->lock);
-    const uint64_t started_at_ms = replicas->nodes[place].child.started_at_ms;
-    (void)pthread_mutex_unlock(&replicas->lock);
+    replicas_lock(replicas, REPLICAS_LOCK_STATE);
+    const uint64_t started_at_ms = replicas->nodes[place].started_at_ms;
+    replicas_unlock(replicas, REPLICAS_LOCK_STATE);
     return replicas_is_alive(replicas, place) ? started_at_ms : 0;
 }
 
@@ -205,7 +214,8 @@ static bool has_exited(struct replicas *replicas, size_t place, uint64_t process
 {
     for (unsigned waited_ms = 0; waited_ms < REPLICAS_ASK_MS; waited_ms += PAUSE_MS) {
         const bool is_gone = process == 0 || process_of(replicas, place) != process;
-        (void)poll(NULL, 0, PAUSE_MS); /* Also puts the next write's timestamp after its last. */
+        replicas_sleep(replicas,
+                       PAUSE_MS); /* Also puts the next write's timestamp after its last. */
         if (is_gone) {
             return true;
         }
@@ -221,7 +231,7 @@ static enum found write_at(struct replicas *replicas,
                            enum reach reach)
 {
     const struct bytes ping = bytes_of_text("PING");
-    struct resp_connection *connection = ask(replicas, place, &ping, 1);
+    struct replicas_connection *connection = ask(replicas, place, &ping, 1);
     if (connection == NULL) {
         return FOUND_NOBODY;
     }
@@ -229,17 +239,16 @@ static enum found write_at(struct replicas *replicas,
     for (;; reach++) {
         struct bytes words[WORDS_MAX];
         const size_t count = words_of(command, reach, words);
-        if (resp_connection_ask(connection, words, count, REPLICAS_ASK_MS) != Q_OK) {
-            resp_connection_free(connection);
+        if (!replicas->env.ask(replicas->env.context, connection, words, count)) {
+            replicas_disconnect(replicas, connection);
             return has_exited(replicas, place, process) ? FOUND_NOBODY : FOUND_UNANSWERED;
         }
-        if (reach == REACH_ONE || !resp_connection_failed(connection, "NOREPLICAS")) {
+        if (reach == REACH_ONE || !is_error(connection, "NOREPLICAS")) {
             break;
         }
     }
-    const enum found found = resp_connection_failed(connection, "OUTCOMEUNKNOWN")
-                                 ? FOUND_UNCONFIRMED
-                                 : judge(connection);
+    const enum found found =
+        is_error(connection, "OUTCOMEUNKNOWN") ? FOUND_UNCONFIRMED : judge(connection);
     keep(replicas, place, connection);
     return found;
 }
@@ -290,7 +299,7 @@ static enum found compare(struct replicas *replicas,
     buf_clear(&answer->value);
     for (size_t i = 0; i < order.count && 2 * answered <= holding->count; i++) {
         const uint32_t place = order.nodes[i];
-        struct resp_connection *connection = read_at(replicas, place, command);
+        struct replicas_connection *connection = read_at(replicas, place, command);
         if (connection == NULL) {
             continue;
         }
@@ -344,8 +353,8 @@ static enum found confirm(struct replicas *replicas,
             bytes_equal(buf_bytes(&answer->value), write->value)) {
             return FOUND_DONE;
         }
-        (void)poll(NULL, 0, PAUSE_MS);
-    } while (clock_monotonic_ms() < until_ms && !replicas->is_stopping);
+        replicas_sleep(replicas, PAUSE_MS);
+    } while (replicas_now_ms(replicas) < until_ms && !replicas->is_stopping);
     return FOUND_UNCONFIRMED;
 }
 
@@ -354,7 +363,7 @@ static enum found run(struct replicas *replicas,
                       const struct command *command,
                       struct replicas_answer *answer)
 {
-    const uint64_t began_ms = clock_monotonic_ms();
+    const uint64_t began_ms = replicas_now_ms(replicas);
     for (;;) {
         struct holding holding;
         enum found found = FOUND_NOBODY;
@@ -370,13 +379,13 @@ static enum found run(struct replicas *replicas,
              !bytes_equal(buf_bytes(&answer->value), command->value))) {
             return confirm(replicas, command, began_ms + REPLICAS_PATIENCE_MS, answer);
         }
-        const uint64_t waited_ms = clock_monotonic_ms() - began_ms;
+        const uint64_t waited_ms = replicas_now_ms(replicas) - began_ms;
         if ((found != FOUND_NOBODY && (agree || waited_ms >= REPLICAS_ASK_MS)) ||
             are_failed(replicas, &holding) || replicas->is_stopping ||
             waited_ms >= REPLICAS_PATIENCE_MS) {
             return found;
         }
-        (void)poll(NULL, 0, agree ? PAUSE_MS : AGREE_PAUSE_MS);
+        replicas_sleep(replicas, agree ? PAUSE_MS : AGREE_PAUSE_MS);
     }
 }
 
@@ -409,10 +418,10 @@ static enum found look_up(struct replicas *replicas, struct bytes key, struct re
     return run(replicas, &get, out);
 }
 
-static pthread_mutex_t *lock_key(struct replicas *replicas, struct bytes key)
+static size_t lock_key(struct replicas *replicas, struct bytes key)
 {
-    pthread_mutex_t *lock = &replicas->key_locks[hash_bytes(key) % REPLICAS_KEY_LOCKS];
-    (void)pthread_mutex_lock(lock);
+    const size_t lock = REPLICAS_LOCK_FIRST_KEY + hash_bytes(key) % REPLICAS_KEY_LOCKS;
+    replicas_lock(replicas, lock);
     return lock;
 }
 
@@ -424,7 +433,7 @@ void replicas_write(struct replicas *replicas,
                                 .key = buf_bytes(&request->key),
                                 .value = buf_bytes(&request->value),
                                 .writes = true};
-    pthread_mutex_t *lock = lock_key(replicas, set.key);
+    const size_t lock = lock_key(replicas, set.key);
     enum found found = look_up(replicas, set.key, answer);
     const bool exists = found == FOUND_DONE || found == FOUND_OTHER_TYPE;
     if (request->verb == REPLICAS_UPDATE) {
@@ -435,7 +444,7 @@ void replicas_write(struct replicas *replicas,
         found = found == FOUND_NOTHING ? run(replicas, &set, answer) : found;
         answer->outcome = outcome_of(found, answer);
     }
-    (void)pthread_mutex_unlock(lock);
+    replicas_unlock(replicas, lock);
 }
 
 void replicas_read(struct replicas *replicas,
@@ -451,13 +460,13 @@ void replicas_delete(struct replicas *replicas,
                      struct replicas_answer *answer)
 {
     const struct command del = {.name = "DEL", .key = buf_bytes(&request->key), .writes = true};
-    pthread_mutex_t *lock = lock_key(replicas, del.key);
+    const size_t lock = lock_key(replicas, del.key);
     enum found found = look_up(replicas, del.key, answer);
     if (found == FOUND_DONE || found == FOUND_OTHER_TYPE) {
         found = run(replicas, &del, answer);
     }
     answer->outcome = outcome_of(found, answer);
-    (void)pthread_mutex_unlock(lock);
+    replicas_unlock(replicas, lock);
 }
 
 void replicas_nodes_for_key(struct replicas *replicas,
