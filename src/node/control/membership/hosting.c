@@ -177,6 +177,10 @@ static void await_answer(struct control *control, struct node_invitation *invita
     } else if (now_ms >= invitation->ask_at_ms) {
         invitation->ask_at_ms = now_ms + INVITE_ASK_EVERY_MS;
         liveness_ask(control->groups, id);
+        if (cluster_map_node(control->ctx->view.map, id)->state == CLUSTER_NODE_JOINING) {
+            /* It may have restarted before it got the map, and then has nobody to ask for it. */
+            ask_who(control, invitation);
+        }
     }
 }
 

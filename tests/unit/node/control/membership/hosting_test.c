@@ -104,6 +104,27 @@ TEST(a_node_whose_only_contact_dies_halfway_is_invited_by_the_others)
     world_close(&world);
 }
 
+TEST(a_node_that_restarts_before_it_has_the_map_can_be_added_again)
+{
+    struct world world;
+    open_with_one_waiting(&world);
+    for (int i = 0; i < 2; i++) {
+        int count = 0;
+        struct node_invitation invitation = {
+            .needs_answer = true, .done = count_done, .owner = &count};
+        REQUIRE(!node_of(&world, 4)->ctx->booted);
+        world_crash(&world, 4, 0);
+        world_run_for(&world, 1000);
+        world_start(&world, 4);
+        node_invite(node_of(&world, 2)->control, &invitation, "127.0.0.1:7004");
+        run_until_done(&world, &count);
+        EXPECT(invitation.result == Q_OK && invitation.id == 4);
+    }
+    world_run_for(&world, 5000);
+    EXPECT(knows(&world, 1, 4, CLUSTER_NODE_NORMAL));
+    world_close(&world);
+}
+
 TEST(a_node_that_waits_may_take_the_place_of_one_that_is_gone)
 {
     struct world world;
@@ -277,6 +298,7 @@ TEST(damaged_messages_about_joining_change_nothing_and_stop_nobody)
 
 TEST_MAIN(CASE(a_node_that_waits_is_invited_and_becomes_a_member),
           CASE(a_node_whose_only_contact_dies_halfway_is_invited_by_the_others),
+          CASE(a_node_that_restarts_before_it_has_the_map_can_be_added_again),
           CASE(a_node_that_waits_may_take_the_place_of_one_that_is_gone),
           CASE(a_refusal_by_the_map_is_the_answer_to_the_invitation),
           CASE(an_address_where_nobody_asks_to_join_is_named_in_time),
