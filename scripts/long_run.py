@@ -72,6 +72,7 @@ RULES = [
     Rule("crash-plants", "sim: planted bugs that", 2, Lane.COMPUTING, is_sliced=True),
     Rule("determinism", "sim: what must not matter", 1, Lane.COMPUTING),
     Rule("new-seeds", "sim: new seeds", 5, Lane.COMPUTING, is_sliced=True),
+    Rule("dialect-seeds", "sim: new dialect seeds", 2, Lane.COMPUTING),
     Rule("sim", "sim: ", 1, Lane.COMPUTING),
     Rule("chaos", "chaos: ", 6),
     Rule("model", "e2e: model_long_test", 4, Lane.WAITING, is_sliced=True),

@@ -76,6 +76,9 @@ NO_RETURNED_FRAMES = "detect_stack_use_after_return=0"
 SHARDED_SCRIPTS = ("applications_test.py", "commands_vs_redis_test.py")
 RECENT_SEEDS = 10
 NEW_SEEDS = 5000
+NEW_DIALECT_SEEDS = 1000
+# In the order of the simulator's option `dialect`, from 1.
+SIM_DIALECTS = ("sharded", "partitioned", "ring", "raft-keys", "replicas", "native HTTP")
 PLANT_SAMPLE = "a sample of planted bugs"
 LOG_LINES_SHOWN = 120
 SUMMARY_END_LINES = 10  # The summary has so many of each end of a failed case's diagnostics.
@@ -403,6 +406,19 @@ def unit_suites(debug, release):
                     environment={"ASAN_OPTIONS": ":".join(asan_options)})
 
 
+def dialect_sim_suites(sim: str, first_new: int) -> list[Suite]:
+    suites = []
+    for number, name in enumerate(SIM_DIALECTS, 1):
+        command = [sim, "--set", f"dialect={number}", "--jobs", JOBS]
+        count = 3 if name == "replicas" else 10  # Its 28 shards make a seed expensive.
+        suites += [
+            Suite("sim", f"{count} seeds of {name}", [*command, "--seeds", count], judge_sim(0)),
+            Suite("sim", f"new dialect seeds: {name}",
+                  [*command, "--start", first_new, "--seeds", NEW_DIALECT_SEEDS], judge_sim(0),
+                  LONG_LIMIT_S, takes_s=200, is_long_only=True)]
+    return suites
+
+
 def sim_suites(is_quick, is_long, debug):
     sim = "build/release/quorate-sim"
     seeds = 1000 if is_long else 50
@@ -422,6 +438,7 @@ def sim_suites(is_quick, is_long, debug):
     yield Suite("sim", "new seeds",
                 [sim, "--start", new.start, "--seeds", len(new), "--jobs", JOBS], judge_sim(0),
                 LONG_LIMIT_S + len(new), is_long_only=True)
+    yield from dialect_sim_suites(sim, first)
     if not is_long:
         recent = (f"grep '^[0-9]' tests/seeds.txt | tail -n {RECENT_SEEDS} >build/recent-seeds.txt"
                   f" && {sim} --seeds-file build/recent-seeds.txt")

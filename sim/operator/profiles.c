@@ -84,6 +84,16 @@ static const struct {
     {"partitioned", tune_partitioned},
 };
 
+void profiles_tune(const char *name, struct node_options *options)
+{
+    for (size_t i = 0; i < sizeof PROFILES / sizeof PROFILES[0]; i++) {
+        if (strcmp(PROFILES[i].name, name) == 0) {
+            options->boots_by_majority = true;
+            PROFILES[i].tune(options);
+        }
+    }
+}
+
 const char *profiles_draw(struct prng *prng, size_t founders, struct node_options *out_options)
 {
     *out_options = ward_default_options();
@@ -100,8 +110,7 @@ const char *profiles_draw(struct prng *prng, size_t founders, struct node_option
         return "none";
     }
     const size_t which = prng_below(prng, sizeof PROFILES / sizeof PROFILES[0]);
-    out_options->boots_by_majority = true;
-    PROFILES[which].tune(out_options);
+    profiles_tune(PROFILES[which].name, out_options);
     if (out_options->rebuilds_map) {
         add_own_keyspace(prng, founders, out_options);
     }

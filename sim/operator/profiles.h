@@ -11,5 +11,7 @@
 /* Draws a profile and fills in the options of a cluster of that many founders, but for their
  * addresses. Returns the profile's name, which is static. */
 const char *profiles_draw(struct prng *prng, size_t founders, struct node_options *out_options);
+/* Applies the settings of the profile with that name. Any other name changes nothing. */
+void profiles_tune(const char *name, struct node_options *options);
 
 #endif

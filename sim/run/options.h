@@ -159,6 +159,8 @@
     X(uint32_t, benign, "benign", 0, 2, 0, "errors are violations: 1 link faults, 2 changes")      \
     X(uint64_t, disk_rate, "disk_rate", 0, 10000000000, 0, "bytes a second; 0 = any")              \
     X(uint64_t, disk_size, "disk_size", 0, 1000000000000, 0, "for files and state; 0 = any")       \
+    X(uint32_t, dialect, "dialect", 0, 6, 0,                                                       \
+      "1 sharded, 2 partitioned, 3 ring, 4 raft-keys, 5 replicas, 6 native HTTP")                  \
     X(uint32_t, catch_up, "catch_up", 0, 4, 0,                                                     \
       "under writes: 1 restart, 2 replacement, 3 large values, 4 reshard")                         \
     X(uint64_t, data_size, "data_size", 0, 1073741824, 0, "bytes that are loaded before")          \

@@ -1,6 +1,7 @@
 #include "sim/run/seed.h"
 
 #include "sim/audit/heap_count.h"
+#include "sim/dialect/run.h"
 #include "sim/fault/departures.h"
 #include "sim/fault/disk_pressure.h"
 #include "sim/fault/empty_restarts.h"
@@ -36,6 +37,10 @@ static void run_operator(const struct sim_options *options, struct violation *vi
 
 void seed_run(const struct sim_options *options, struct world_result *out_result)
 {
+    if (options->dialect != 0) {
+        dialect_run(options, out_result);
+        return;
+    }
     world_run(options, out_result);
     if (options->skips_scenarios || options->mixed_focus || options->partition_nodes > 0 ||
         options->catch_up != CATCH_UP_OFF) {

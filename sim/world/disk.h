@@ -98,6 +98,7 @@ bool disk_misdirect_write(struct disk *disk, const char *path, size_t back, stru
 void disk_cut(struct disk *disk, const char *path, uint64_t size);
 /* The file, or the directory with all that is in it, is gone. */
 void disk_delete(struct disk *disk, const char *path);
+bool disk_has_file(const struct disk *disk, const char *path);
 uint64_t disk_file_size(const struct disk *disk, const char *path);
 
 /* A power failure now would take nothing of this directory, but for zeros written ahead of the

@@ -50,6 +50,11 @@ static struct disk_image *image_of(const struct disk *disk, const char *path)
     return &name->inode->image;
 }
 
+bool disk_has_file(const struct disk *disk, const char *path)
+{
+    return disk_names_find(&disk->seen, path) != NULL;
+}
+
 uint64_t disk_file_size(const struct disk *disk, const char *path)
 {
     return image_of(disk, path)->durable.size;

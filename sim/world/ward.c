@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "compat/common/node/policy.h"
+#include "node/control/health/reachability.h"
 #include "node/control/rebalance/slow_disk.h"
 
 #include <stdio.h>
@@ -15,6 +16,7 @@
 
 struct letter {
     struct list link;
+    node_id from;    /* Place. */
     node_id from_id; /* As in a frame; NODE_NONE = it has no number. */
     node_id to;      /* Place. */
     node_id to_id;
@@ -31,18 +33,18 @@ static uint64_t monotonic_ms(void *context)
 
 static uint64_t wall_ms(void *context)
 {
-    const struct ward *ward = ((struct ward_place *)context)->ward;
-    return ward->wall_ms + ward->now_ms;
+    const struct ward_place *place = context;
+    return place->ward->wall_ms + place->ward->now_ms + place->wall_ahead_ms;
 }
 
 void ward_address(const struct ward *ward, node_id place_id, char out[NODE_ADDRESS_SIZE_MAX])
 {
-    (void)snprintf(out, NODE_ADDRESS_SIZE_MAX, "10.0.%u.%u:7482", ward->places[place_id].network,
-                   place_id);
+    (void)snprintf(out, NODE_ADDRESS_SIZE_MAX, "10.0.%u.%u:%u", ward->places[place_id].network,
+                   place_id, ward->peer_port);
 }
 
 /* Where that link leads to; NULL when nobody is there. */
-static struct ward_place *find_place(const struct ward_place *from, node_id link_id)
+static struct ward_place *find_listener(const struct ward_place *from, node_id link_id)
 {
     for (size_t i = 0; from->node != NULL && i < node_link_count(from->node->links); i++) {
         struct node_link link;
@@ -50,11 +52,19 @@ static struct ward_place *find_place(const struct ward_place *from, node_id link
         for (node_id id = 1; link.id == link_id && id <= SIM_NODES_MAX; id++) {
             struct ward_place *place = &from->ward->places[id];
             if (place->node != NULL && strcmp(place->address, link.address) == 0) {
-                return from->is_cut[id] || from->dials_at_ms[id] != 0 ? NULL : place;
+                return place;
             }
         }
     }
     return NULL;
+}
+
+/* The same, if the link is connected. */
+static struct ward_place *find_place(const struct ward_place *from, node_id link_id)
+{
+    struct ward_place *place = find_listener(from, link_id);
+    return place == NULL || from->is_cut[place->id] || from->dials_at_ms[place->id] != 0 ? NULL
+                                                                                         : place;
 }
 
 static struct buf *peer_begin(void *context, node_id to)
@@ -72,26 +82,25 @@ static node_id number_of(const struct node *node)
     return node_cluster_id(node->ctx) != 0 ? node_self(node->ctx) : NODE_NONE;
 }
 
-static void peer_end(void *context, node_id to)
+static void post(struct ward_place *place, node_id to, struct bytes body)
 {
-    struct ward_place *place = context;
     struct ward *ward = place->ward;
     if (ward->loss_percent > 0 && prng_chance(&ward->prng, ward->loss_percent, 100)) {
         return;
     }
-    const struct ward_place *receiver = find_place(place, to);
+    const struct ward_place *receiver = find_listener(place, to);
     if (place->is_isolated || receiver->is_isolated) {
         return;
     }
-    const struct bytes body = buf_bytes(&place->out);
     struct letter *letter = heap_alloc_raw(sizeof *letter + body.size);
     const node_id from_id = number_of(place->node);
     *letter = (struct letter){
+        .from = place->id,
         .from_id = from_id,
         .to = receiver->id,
         .to_id = from_id == NODE_NONE || to >= LINK_NONMEMBER_FIRST ? NODE_NONE : to,
         .cluster_id = node_cluster_id(place->node->ctx),
-        .at_ms = place->ward->now_ms + 1,
+        .at_ms = place->ward->now_ms + 1 + place->latency_ms,
         .size = body.size};
     if (place->delayed_until_ms[letter->to] > letter->at_ms) {
         letter->at_ms = place->delayed_until_ms[letter->to];
@@ -99,6 +108,12 @@ static void peer_end(void *context, node_id to)
     memcpy(letter->body, body.data, body.size);
     list_init(&letter->link);
     list_append(&place->ward->mail, &letter->link);
+}
+
+static void peer_end(void *context, node_id to)
+{
+    struct ward_place *place = context;
+    post(place, to, buf_bytes(&place->out));
 }
 
 /* Messages are never held back here. */
@@ -134,7 +149,8 @@ struct node_options ward_default_options(void)
 
 void ward_init(struct ward *ward, const struct node_options *options, uint64_t begins_at_ms)
 {
-    *ward = (struct ward){.options = *options, .now_ms = 1000, .wall_ms = begins_at_ms};
+    *ward = (struct ward){
+        .options = *options, .now_ms = 1000, .wall_ms = begins_at_ms, .peer_port = 7482};
     list_init(&ward->mail);
     prng_init(&ward->prng, options->seed);
     for (node_id id = 1; id <= SIM_NODES_MAX; id++) {
@@ -173,6 +189,14 @@ static void renew_links(struct ward *ward)
     }
 }
 
+static void plan_redial(struct ward_place *place, node_id to)
+{
+    struct ward *ward = place->ward;
+    const uint64_t at_ms = ward->now_ms + prng_between(&ward->prng, 1, ward->redial_ms);
+    place->dials_at_ms[to] = at_ms;
+    place->last_dial_ms = at_ms > place->last_dial_ms ? at_ms : place->last_dial_ms;
+}
+
 void ward_stop(struct ward *ward, node_id place_id)
 {
     struct ward_place *place = &ward->places[place_id];
@@ -197,8 +221,7 @@ int ward_start(struct ward *ward,
     options.seed = ward->options.seed + place_id;
     renew_links(ward);
     for (node_id id = 1; id <= SIM_NODES_MAX && ward->redial_ms > 0; id++) {
-        ward->places[id].dials_at_ms[place_id] =
-            ward->now_ms + prng_between(&ward->prng, 1, ward->redial_ms);
+        plan_redial(&ward->places[id], place_id);
     }
     place->files = files;
     place->engine = engine;
@@ -236,8 +259,11 @@ static void deliver(struct ward *ward)
         if (to != NULL &&
             (self == NODE_NONE || letter->to_id == self || letter->to_id == NODE_NONE ||
              letter->cluster_id != node_cluster_id(to->ctx))) {
-            node_receive(to, letter->from_id, letter->cluster_id,
-                         bytes_of(letter->body, letter->size));
+            const struct bytes body = bytes_of(letter->body, letter->size);
+            if (ward->hooks.context != NULL) {
+                ward->hooks.before_message(ward->hooks.context, letter->from, letter->to, body);
+            }
+            node_receive(to, letter->from_id, letter->cluster_id, body);
             ward_touch(ward, letter->to);
         }
         heap_free(letter);
@@ -262,9 +288,47 @@ void ward_cut(struct ward *ward, node_id a, node_id b, bool is_cut)
     renew_links_of(&ward->places[b]);
 }
 
+void ward_drop_mail(struct ward *ward, node_id from, node_id to)
+{
+    struct list *link = ward->mail.next;
+    while (link != &ward->mail) {
+        struct letter *letter = LIST_ITEM(link, struct letter, link);
+        link = link->next;
+        if (letter->from == from && letter->to == to) {
+            list_remove(&letter->link);
+            heap_free(letter);
+        }
+    }
+}
+
+static void send_back(void *context, node_id to, struct bytes body)
+{
+    struct ward_place *place = context;
+    const struct ward_place *peer = find_listener(place, to);
+    if (peer != NULL && !peer->is_cut[place->id] && peer->dials_at_ms[place->id] == 0) {
+        post(place, to, body);
+    }
+}
+
+static void reset_link(void *context, node_id to)
+{
+    struct ward_place *place = context;
+    const struct ward_place *peer = find_place(place, to);
+    if (peer != NULL) {
+        plan_redial(place, peer->id);
+        renew_links_of(place);
+    }
+}
+
+void ward_watch_links(struct ward *ward, node_id place_id)
+{
+    Q_CHECK(ward->redial_ms > 0);
+    node_watch_links(ward_node(ward, place_id)->control, send_back, reset_link);
+}
+
 static void redial(struct ward_place *place)
 {
-    for (node_id id = 1; id <= SIM_NODES_MAX && place->ward->redial_ms > 0; id++) {
+    for (node_id id = 1; place->ward->now_ms <= place->last_dial_ms && id <= SIM_NODES_MAX; id++) {
         if (place->dials_at_ms[id] != 0 && place->dials_at_ms[id] <= place->ward->now_ms) {
             place->dials_at_ms[id] = 0;
             renew_links_of(place);
@@ -284,7 +348,8 @@ static void tell_links(struct ward_place *place)
         node_link_at(place->node->links, i, &link);
         const bool is_up = find_place(place, link.id) != NULL;
         node_peer_changed(place->node, link.id, is_up);
-        if (!is_up && place->ward->is_event_driven) {
+        if (!is_up && place->ward->is_event_driven &&
+            (!place->ward->has_silent_cuts || find_listener(place, link.id) == NULL)) {
             node_peer_refused(place->node->groups, link.id);
         }
     }
@@ -302,9 +367,13 @@ static void take_turn(struct ward_place *place)
         slow_disk_note_write(place->node->control, place->sync_ms * 1000);
         node_turn(place->node);
     }
+    const struct ward_hooks *hooks = &place->ward->hooks;
+    const uint64_t owner_ms =
+        hooks->context != NULL ? hooks->after_turn(hooks->context, place->id) : UINT64_MAX;
     tell_links(place);
     if (place->ward->is_event_driven) {
-        place->turn_at_ms = node_next_deadline(place->node);
+        const uint64_t node_ms = node_next_deadline(place->node);
+        place->turn_at_ms = node_ms < owner_ms ? node_ms : owner_ms;
     }
 }
 

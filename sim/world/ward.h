@@ -27,6 +27,8 @@ struct ward_place {
     bool has_job;
     uint64_t sync_ms; /* The time that a log job takes; usually 0. */
     uint64_t job_began_ms;
+    uint64_t latency_ms;    /* Added to each message that it sends. */
+    uint64_t wall_ahead_ms; /* The error of its wall clock. */
     uint64_t links_version;
     uint64_t paused_until_ms; /* It accepts connections, but reads and does nothing. */
     bool is_isolated;    /* Its connections stay open, and all messages to and from it vanish. */
@@ -34,7 +36,17 @@ struct ward_place {
     /* By place: what it sends there arrives no sooner. WARD_PARKED: at ward_release. */
     uint64_t delayed_until_ms[SIM_NODES_MAX + 1];
     uint64_t dials_at_ms[SIM_NODES_MAX + 1]; /* By place: when it connects there; 0 = it has. */
+    uint64_t last_dial_ms;                   /* The latest of those times. */
     bool is_cut[SIM_NODES_MAX + 1];          /* By place; see ward_cut. */
+};
+
+/* For an owner that runs front ends on the nodes. Either all members are set, or none. */
+struct ward_hooks {
+    void *context;
+    /* Called after each turn of a node. Returns when the owner needs the next one. */
+    uint64_t (*after_turn)(void *context, node_id place_id);
+    /* Called before a node receives a message. `from` and `to` are places. */
+    void (*before_message)(void *context, node_id from, node_id to, struct bytes body);
 };
 
 struct ward {
@@ -49,6 +61,9 @@ struct ward {
     /* As in the server, a node has a turn only after an event or at its deadline, and is told of
      * refused connections. The caller uses ward_touch after calling into a node. */
     bool is_event_driven;
+    bool has_silent_cuts; /* A connection is refused only where no node runs. */
+    uint16_t peer_port;
+    struct ward_hooks hooks;
 };
 
 /* NULL when none runs there. */
@@ -82,6 +97,10 @@ void ward_stop(struct ward *ward, node_id place_id);
 void ward_release(struct ward *ward, node_id place_id);
 /* Breaks the connections between two places in both directions, or allows them again. */
 void ward_cut(struct ward *ward, node_id a, node_id b, bool is_cut);
+/* Loses the messages that are under way from one place to another. */
+void ward_drop_mail(struct ward *ward, node_id from, node_id to);
+/* Lets the node there detect and reset broken links, as it does in the server. */
+void ward_watch_links(struct ward *ward, node_id place_id);
 /* One millisecond. */
 void ward_step(struct ward *ward);
 

@@ -1,0 +1,93 @@
+/* What a dialect run needs to know about one interface: how its nodes are started, how its clients
+ * and its operator speak, and what it promises. Functions that send requests run in a task. */
+#ifndef Q_SIM_DIALECT_DRIVER_H
+#define Q_SIM_DIALECT_DRIVER_H
+
+#include "sim/dialect/sockets.h"
+#include "sim/dialect/testbed.h"
+
+/* In a driver with `has_list`, this key is only appended to. */
+#define DRIVER_LIST_KEY 0
+
+/* One request of a client. Key 7 is named k7, and value 12 is written as w12. */
+struct key_call {
+    enum order_verb verb;
+    uint32_t key;
+    uint32_t value;
+    enum order_session session; /* ORDER_FIRST_CLIENT for any client's own. */
+    node_id place;
+    struct buf *metadata; /* The client's causal metadata, which the driver sends and updates. */
+    /* Out. */
+    struct buf found; /* Of a read: text that contains the values; empty if the key is absent. */
+    bool is_metadata_refused;
+};
+
+/* One request of the operator. */
+struct admin_call {
+    const char *method; /* NULL = there is nothing to do. */
+    char path[64];
+    char body[96];
+    node_id adds;    /* The host that it adds, ... */
+    node_id removes; /* ... or removes; NODE_NONE = none. */
+};
+
+struct dialect_driver {
+    const char *name;
+    enum session_kind kind;
+    const struct http_dialect *http;
+    const char *admin_headers;
+    bool has_delete;
+    bool has_list;
+    bool
+        needs_majority; /* It keeps data in Raft groups, which must not lose a majority of disks. */
+    uint32_t deadline_ms; /* A running node answers a request on a key within this time. */
+    /* Draws `founder_count` and `layout`. */
+    void (*draw_layout)(struct testbed *bed);
+    /* Adds what the host's command line says to the profile's settings. */
+    void (*configure)(const struct testbed *bed, node_id place, struct node_options *options);
+    /* The name of the key's keyspace. It may replace `stored`, which has the key's name. */
+    const char *(*locate)(uint32_t key, struct buf *stored);
+    /* Draws the guarantee that a request for the key asks for. */
+    enum order_session (*draw_session)(struct testbed *bed, uint32_t key);
+    enum history_outcome (*send)(struct testbed *bed, struct key_call *call);
+    /* The rest may be NULL. */
+    /* Replaces hosts_found. */
+    void (*start)(struct testbed *bed);
+    void (*stop)(struct testbed *bed);
+    /* Draws a command for a cluster with this map, and installs the host that it adds. */
+    void (*draw_command)(struct testbed *bed,
+                         const struct cluster_map *map,
+                         struct admin_call *out_call);
+    /* Writes the command that adds the host, or that replaces the member `lost` with it. */
+    void (*write_invitation)(node_id place, node_id lost, struct admin_call *out_call);
+    /* Does what the manual asks of an operator after the faults have ended. */
+    void (*repair)(struct testbed *bed);
+    /* Whether a member takes requests on keys; NULL = all do. */
+    bool (*serves)(struct testbed *bed, node_id place);
+    /* Checks what the interface says about a converged cluster whose keys have these values. */
+    void (*check_view)(struct testbed *bed, const uint32_t values[ROUND_KEYS]);
+};
+
+extern const struct dialect_driver SHARDED_DRIVER;
+extern const struct dialect_driver PARTITIONED_DRIVER;
+extern const struct dialect_driver RING_DRIVER;
+extern const struct dialect_driver RAFT_KEYS_DRIVER;
+extern const struct dialect_driver REPLICAS_DRIVER;
+extern const struct dialect_driver NATIVE_DRIVER;
+
+static inline const char *driver_method(enum order_verb verb)
+{
+    static const char *const METHODS[] = {"GET", "PUT", "DELETE", "POST"};
+    return METHODS[verb];
+}
+
+static inline int64_t driver_count_keys(const uint32_t values[ROUND_KEYS])
+{
+    int64_t count = 0;
+    for (size_t key = 0; key < ROUND_KEYS; key++) {
+        count += values[key] != ORDER_ABSENT;
+    }
+    return count;
+}
+
+#endif

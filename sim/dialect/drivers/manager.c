@@ -1,0 +1,345 @@
+#include "sim/dialect/drivers/manager.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "base/os/heap.h"
+#include "compat/replicas/front/manager/manager.h"
+#include "front/http/http_session.h"
+#include "sim/dialect/hosts.h"
+#include "sim/dialect/sockets.h"
+
+#include <stdio.h>
+
+#define SUPERVISE_EVERY_MS 20
+#define REPAIR_EVERY_MS    250
+#define START_WITHIN_MS    30000
+/* The manager polls large JSON pages every few ms. Stretching such waits keeps a run cheap. */
+#define SHORT_SLEEP_MS     10
+#define SHORT_SLEEP_FACTOR 25
+#define FILES_MAX          (NODES_MAX + 2)
+#define REPLY_ITEMS_MAX    64
+
+struct manager_file {
+    char name[32]; /* Empty = unused. */
+    uint8_t first;
+};
+
+struct manager {
+    struct replicas replicas;
+    struct replicas_dialect dialect;
+    struct env clock;
+    size_t task_count;
+    bool is_locked[REPLICAS_LOCKS];
+    struct manager_file files[FILES_MAX];
+};
+
+struct resp_transport {
+    struct testbed_socket *socket;
+    struct resp_reply_item items[REPLY_ITEMS_MAX];
+};
+
+struct manager_request {
+    struct http_task task;
+    struct http_session *http; /* NULL = the client has gone. */
+    struct replicas_request request;
+};
+
+/* ---- struct replicas_env; each context is the testbed ---- */
+
+static node_id host_of(size_t place)
+{
+    return (node_id)place + 1;
+}
+
+static uint64_t monotonic_ms(void *context)
+{
+    return testbed_now(context);
+}
+
+static void sleep_ms(void *context, uint32_t time_ms)
+{
+    testbed_sleep(context, time_ms <= SHORT_SLEEP_MS ? SHORT_SLEEP_FACTOR * time_ms : time_ms);
+}
+
+static void lock(void *context, size_t which)
+{
+    struct testbed *bed = context;
+    while (bed->manager->is_locked[which]) {
+        testbed_sleep(bed, 5);
+    }
+    bed->manager->is_locked[which] = true;
+}
+
+static void unlock(void *context, size_t which)
+{
+    ((struct testbed *)context)->manager->is_locked[which] = false;
+}
+
+static bool node_has_file(void *context, size_t place, const char *name)
+{
+    const struct disk *disk = ((struct testbed *)context)->hosts[host_of(place)].storage.disk;
+    return disk != NULL && (strcmp(name, ".") == 0 || disk_has_file(disk, name));
+}
+
+static struct manager_file *find_file(const struct testbed *bed, const char *name)
+{
+    for (size_t i = 0; i < FILES_MAX; i++) {
+        if (strcmp(bed->manager->files[i].name, name) == 0) {
+            return &bed->manager->files[i];
+        }
+    }
+    return NULL;
+}
+
+static int peek_file(void *context, const char *name)
+{
+    const struct manager_file *file = find_file(context, name);
+    return file != NULL ? file->first : -1;
+}
+
+static void remove_file(void *context, const char *name)
+{
+    struct manager_file *file = find_file(context, name);
+    if (file != NULL) {
+        file->name[0] = '\0';
+    }
+}
+
+static bool write_file(void *context, const char *name, const char *text)
+{
+    remove_file(context, name);
+    struct manager_file *file = find_file(context, "");
+    Q_CHECK(file != NULL);
+    (void)snprintf(file->name, sizeof file->name, "%s", name);
+    file->first = (uint8_t)text[0];
+    return true;
+}
+
+static bool start(void *context, size_t place, struct replicas_launch launch)
+{
+    struct testbed *bed = context;
+    struct testbed_host *host = &bed->hosts[host_of(place)];
+    if ((bed->round.held_down & host_bit(host_of(place))) != 0) {
+        return false;
+    }
+    host->is_installed = true;
+    host->awaits_invite = launch.awaits_invite;
+    host->contacts = launch.contacts << 1;
+    host->is_founder = launch.contacts == 0 && !launch.awaits_invite;
+    host->listed = host->is_founder ? host_bit(bed->founder_count + 1) - host_bit(1) : 0;
+    hosts_start(bed, host_of(place));
+    return true;
+}
+
+static void kill_host(void *context, size_t place)
+{
+    struct testbed *bed = context;
+    bed->round.impaired |= host_bit(host_of(place));
+    hosts_crash(bed, host_of(place), false);
+}
+
+static bool reap(void *context, size_t place, bool is_expected)
+{
+    (void)is_expected;
+    return ward_node(&((struct testbed *)context)->ward, host_of(place)) == NULL;
+}
+
+static uint64_t plan_restart(void *context, size_t place)
+{
+    (void)place;
+    return testbed_now(context) + 100;
+}
+
+static bool ask(void *context,
+                struct replicas_connection *connection,
+                const struct bytes *words,
+                size_t count)
+{
+    struct resp_transport *transport = connection->transport;
+    struct testbed_socket *socket = transport->socket;
+    buf_clear(&socket->in);
+    buf_append_format(&socket->out, "*%zu\r\n", count);
+    for (size_t i = 0; i < count; i++) {
+        buf_append_format(&socket->out, "$%zu\r\n%.*s\r\n", words[i].size, (int)words[i].size,
+                          (const char *)words[i].data);
+    }
+    const uint64_t until_ms = testbed_now(context) + REPLICAS_ASK_MS;
+    struct resp_reply_scanner scanner = {0};
+    int err = Q_EAGAIN;
+    while (err == Q_EAGAIN && sockets_await(context, socket, until_ms)) {
+        err = resp_reply_scan(&scanner, buf_bytes(&socket->in));
+    }
+    Q_CHECK(scanner.item_count <= REPLY_ITEMS_MAX);
+    size_t at = 0;
+    for (size_t i = 0; i < scanner.item_count && err == Q_OK; i++) {
+        err = resp_reply_item(buf_bytes(&socket->in), &at, &transport->items[i]);
+    }
+    if (count > 4) {
+        const struct bytes reply =
+            err == Q_OK ? transport->items[0].bytes : bytes_of_text("no reply");
+        testbed_trace(context, "manager at %u: %.*s %.*s %.*s -> %.*s", socket->place,
+                      (int)words[2].size, words[2].data, (int)words[3].size, words[3].data,
+                      (int)words[4].size, words[4].data, (int)reply.size,
+                      reply.size > 0 ? (const char *)reply.data : "");
+    }
+    connection->items = transport->items;
+    connection->item_count = scanner.item_count;
+    return err == Q_OK;
+}
+
+static void disconnect(void *context, void *transport)
+{
+    (void)context;
+    sockets_close(((struct resp_transport *)transport)->socket);
+    heap_free(transport);
+}
+
+static void *connect_to(void *context, size_t place)
+{
+    struct testbed_socket *socket = sockets_open(context, host_of(place), SESSION_RESP);
+    if (socket == NULL) {
+        return NULL;
+    }
+    struct resp_transport *transport = heap_alloc(sizeof *transport);
+    transport->socket = socket;
+    const char number = '0' + REPLICAS_KEYSPACE_NUMBER;
+    const struct bytes select[] = {bytes_of_text("SELECT"), bytes_of(&number, 1)};
+    struct replicas_connection connection = {.transport = transport};
+    if (!ask(context, &connection, select, 2) || transport->items[0].type == RESP_TYPE_ERROR) {
+        disconnect(context, transport);
+        return NULL;
+    }
+    return transport;
+}
+
+static int send_http(void *context,
+                     size_t place,
+                     const struct replicas_http_call *call,
+                     struct buf *out_body)
+{
+    struct http_trip trip = {.method = call->method, .timeout_ms = call->timeout_ms};
+    buf_append_text(&trip.path, call->path);
+    buf_append_text(&trip.headers,
+                    call->body[0] != '\0' ? "Content-Type: application/json\r\n" : "");
+    buf_append_text(&trip.body, call->body);
+    const int status = http_trip_send(context, host_of(place), &trip);
+    buf_append(out_body, buf_bytes(&trip.answer));
+    http_trip_deinit(&trip);
+    return status > 0 ? status : 0;
+}
+
+/* ---- tasks in place of the server's threads ---- */
+
+static void run_request(struct testbed *bed, void *argument)
+{
+    struct manager_request *request = argument;
+    struct replicas_answer answer = {0};
+    replicas_carry_out(&bed->manager->replicas, &request->request, &answer);
+    if (request->http != NULL) {
+        http_task_ended(request->http);
+        replicas_answer(request->http, &request->request, &answer);
+    }
+    replicas_request_deinit(&request->request);
+    replicas_answer_deinit(&answer);
+    heap_free(request);
+    bed->manager->task_count--;
+}
+
+static void abandon(struct http_task *task)
+{
+    LIST_ITEM(task, struct manager_request, task)->http = NULL;
+}
+
+static void carry_out(void *context,
+                      struct http_session *http,
+                      const struct replicas_request *wanted)
+{
+    struct testbed *bed = context;
+    struct manager_request *request = heap_alloc(sizeof *request);
+    *request = (struct manager_request){.task.abandon = abandon, .http = http, .request = *wanted};
+    http_await(http, &request->task);
+    bed->manager->task_count++;
+    testbed_spawn(bed, run_request, request);
+}
+
+static void supervise(struct testbed *bed, void *argument)
+{
+    struct manager *manager = argument;
+    while (!manager->replicas.is_stopping) {
+        replicas_look_after(&manager->replicas);
+        testbed_sleep(bed, SUPERVISE_EVERY_MS);
+    }
+    manager->task_count--;
+}
+
+static void repair(struct testbed *bed, void *argument)
+{
+    struct manager *manager = argument;
+    while (!manager->replicas.is_stopping) {
+        if (replicas_needs_repair(&manager->replicas)) {
+            replicas_repair(&manager->replicas);
+        }
+        testbed_sleep(bed, REPAIR_EVERY_MS);
+    }
+    manager->task_count--;
+}
+
+static void await_cluster(struct testbed *bed, struct replicas *replicas)
+{
+    while (!testbed_has_failed(bed) && replicas_open(replicas) != REPLICAS_COMPLETE) {
+        if (testbed_now(bed) > START_WITHIN_MS) {
+            violation_report(&bed->violation, "liveness", "the manager's cluster does not form");
+        }
+        testbed_sleep(bed, REPAIR_EVERY_MS);
+    }
+}
+
+void manager_start(struct testbed *bed)
+{
+    struct manager *manager = heap_alloc(sizeof *manager);
+    struct replicas *replicas = &manager->replicas;
+    bed->manager = manager;
+    bed->manager_http = &manager->dialect.http;
+    bed->hosts[TESTBED_MANAGER].front.env = &manager->clock;
+    manager->clock = (struct env){.context = bed, .monotonic_ms = monotonic_ms};
+    manager->dialect = (struct replicas_dialect){
+        .token = REPLICAS_TOKEN_DEFAULT, .context = bed, .carry_out = carry_out};
+    replicas_dialect_init(&manager->dialect);
+    replicas->env = (struct replicas_env){.context = bed,
+                                          .monotonic_ms = monotonic_ms,
+                                          .sleep = sleep_ms,
+                                          .lock = lock,
+                                          .unlock = unlock,
+                                          .node_has_file = node_has_file,
+                                          .peek_file = peek_file,
+                                          .write_file = write_file,
+                                          .remove_file = remove_file,
+                                          .start = start,
+                                          .kill = kill_host,
+                                          .reap = reap,
+                                          .plan_restart = plan_restart,
+                                          .connect = connect_to,
+                                          .ask = ask,
+                                          .disconnect = disconnect,
+                                          .http = send_http};
+    replicas_find_members(replicas, bed->founder_count);
+    for (size_t i = 0; i < replicas->count; i++) {
+        (void)snprintf(replicas->nodes[i].peer, sizeof replicas->nodes[i].peer, "10.0.0.%u:%d",
+                       host_of(i), TESTBED_PEER_PORT);
+    }
+    manager->task_count = 2;
+    testbed_spawn(bed, supervise, manager);
+    await_cluster(bed, replicas);
+    testbed_spawn(bed, repair, manager);
+}
+
+void manager_stop(struct testbed *bed)
+{
+    replicas_stop(&bed->manager->replicas);
+    while (bed->manager->task_count > 0) {
+        testbed_sleep(bed, SUPERVISE_EVERY_MS);
+    }
+    sockets_reset(bed, TESTBED_MANAGER);
+    heap_free(bed->manager);
+    bed->manager = NULL;
+}

@@ -1,0 +1,159 @@
+/* Drives the dialect `replicas`. While one node fails, a read returns the latest write. While more
+ * do, any live replica answers, and no write is lost with the processes. */
+#include "compat/replicas/front/manager/manager.h"
+#include "sim/dialect/admin.h"
+#include "sim/dialect/drivers/manager.h"
+#include "sim/dialect/hosts.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#define HEADERS                                                                                    \
+    "Authorization: Bearer " REPLICAS_TOKEN_DEFAULT "\r\nContent-Type: application/json\r\n"
+
+static void draw_layout(struct testbed *bed)
+{
+    bed->founder_count =
+        prng_chance(&bed->prng, 2, 3) ? 3 : (uint32_t)prng_between(&bed->prng, 2, 5);
+}
+
+static void configure(const struct testbed *bed, node_id place, struct node_options *options)
+{
+    options->request_timeout_ms = 1000;
+    options->rebuilds_map = true;
+    options->linger_ms = 3;
+    options->founding_wait_ms = 250; /* On loopback. */
+    for (node_id other = 1; other <= TESTBED_HOSTS; other++) {
+        if ((bed->hosts[place].contacts & host_bit(other)) != 0) {
+            ward_address(&bed->ward, other, options->contacts[options->contact_count++]);
+        }
+    }
+}
+
+static const char *locate(uint32_t key, struct buf *stored)
+{
+    (void)key;
+    (void)stored;
+    return REPLICAS_KEYSPACE;
+}
+
+static enum order_session draw_session(struct testbed *bed, uint32_t key)
+{
+    (void)bed;
+    (void)key;
+    return ORDER_SHARED;
+}
+
+/* A read also gets 404 when no replica answers. */
+static bool may_be_unreachable(const struct testbed *bed, uint32_t key, uint64_t began_ms)
+{
+    const uint32_t impaired = bed->round.is_healed ? 0 : bed->round.impaired;
+    return hosts_count(impaired) > 1 || (bed->losses.holders[key] & ~impaired) == 0 ||
+           testbed_now(bed) >= began_ms + REPLICAS_PATIENCE_MS;
+}
+
+static enum history_outcome send_call(struct testbed *bed, struct key_call *call)
+{
+    const uint64_t began_ms = testbed_now(bed);
+    struct http_trip trip = {.method =
+                                 call->verb == ORDER_PUT ? "POST" : driver_method(call->verb)};
+    buf_append_text(&trip.headers, HEADERS);
+    if (call->verb == ORDER_PUT) {
+        buf_append_text(&trip.path, "/write");
+        buf_append_format(&trip.body, "{\"key\":\"k%u\",\"value\":\"w%u\"}", call->key,
+                          call->value);
+    } else {
+        buf_append_format(&trip.path, "/%s/k%u", call->verb == ORDER_GET ? "read" : "delete",
+                          call->key);
+    }
+    int status = http_trip_send(bed, TESTBED_MANAGER, &trip);
+    if (status == 409 && prng_chance(&bed->prng, 3, 4)) {
+        trip.method = "PUT";
+        buf_clear(&trip.path);
+        buf_append_text(&trip.path, "/update");
+        status = http_trip_send(bed, TESTBED_MANAGER, &trip);
+    }
+    enum history_outcome outcome = HISTORY_OK;
+    if (status == 200 && call->verb == ORDER_GET) {
+        http_trip_take_string(bed, &trip, "value", &call->found);
+    } else if (status == 409 || (status == 404 && http_trip_says(&trip, "Key not found"))) {
+        const bool is_absent =
+            call->verb == ORDER_GET && !may_be_unreachable(bed, call->key, began_ms);
+        outcome = is_absent ? HISTORY_OK : HISTORY_FAILED;
+    } else if (status != 200) {
+        outcome = status == 503 ? HISTORY_UNKNOWN : http_trip_unexpected(bed, &trip);
+    }
+    http_trip_deinit(&trip);
+    return outcome;
+}
+
+static void draw_command(struct testbed *bed,
+                         const struct cluster_map *map,
+                         struct admin_call *out_call)
+{
+    (void)map;
+    const node_id down = testbed_pick(bed, bed->members & ~hosts_in_cluster(bed));
+    *out_call = (struct admin_call){.method = "POST", .path = "/set_replication_strategy"};
+    if (down != NODE_NONE && prng_chance(&bed->prng, 1, 2)) {
+        (void)snprintf(out_call->path, sizeof out_call->path, "/recover/%u", down - 1);
+    } else if (prng_chance(&bed->prng, 1, 2)) {
+        (void)snprintf(out_call->path, sizeof out_call->path, "/fail/%u",
+                       testbed_pick(bed, bed->members) - 1);
+    } else {
+        const char *strategy = prng_chance(&bed->prng, 1, 4) ? "full" : "consistent";
+        (void)snprintf(out_call->body, sizeof out_call->body,
+                       "{\"strategy\":\"%s\",\"replication_factor\":%" PRIu64 "}", strategy,
+                       prng_between(&bed->prng, 1, 3));
+    }
+}
+
+/* One recovery may need the others, so all are begun before any is awaited. */
+static void recover_all(struct testbed *bed)
+{
+    const uint32_t impaired = bed->round.impaired;
+    for (uint32_t left = impaired; left != 0; left &= left - 1) {
+        struct http_trip trip = {.method = "POST", .timeout_ms = 100};
+        buf_append_text(&trip.headers, HEADERS);
+        buf_append_format(&trip.path, "/recover/%d", __builtin_ctz(left) - 1);
+        (void)http_trip_send(bed, TESTBED_MANAGER, &trip); /* It goes on without its client. */
+        http_trip_deinit(&trip);
+    }
+    for (uint32_t left = impaired; left != 0; left &= left - 1) {
+        struct admin_call call = {.method = "POST"};
+        (void)snprintf(call.path, sizeof call.path, "/recover/%d", __builtin_ctz(left) - 1);
+        admin_finish(bed, &call);
+    }
+    bed->order.ignores_sessions = hosts_count(impaired) > 1;
+}
+
+static void check_view(struct testbed *bed, const uint32_t values[ROUND_KEYS])
+{
+    (void)values;
+    struct http_trip trip = {.method = "GET"};
+    buf_append_text(&trip.headers, HEADERS);
+    buf_append_text(&trip.path, "/nodes");
+    if (http_trip_send(bed, TESTBED_MANAGER, &trip) != 200 || http_trip_says(&trip, "dead") ||
+        hosts_count(bed->members) != bed->founder_count) {
+        violation_report(&bed->violation, "view", "not all nodes are alive after their recovery");
+    }
+    http_trip_deinit(&trip);
+}
+
+const struct dialect_driver REPLICAS_DRIVER = {
+    .name = "replicas",
+    .kind = SESSION_HTTP,
+    .http = &http_native,
+    .admin_headers = HEADERS,
+    .has_delete = true,
+    .deadline_ms = SOCKET_PATIENCE_MS, /* It promises none. */
+    .draw_layout = draw_layout,
+    .configure = configure,
+    .locate = locate,
+    .draw_session = draw_session,
+    .send = send_call,
+    .start = manager_start,
+    .stop = manager_stop,
+    .draw_command = draw_command,
+    .repair = recover_all,
+    .check_view = check_view,
+};

@@ -1,0 +1,326 @@
+#include "sim/dialect/hosts.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "compat/common/node/rescue_alone.h"
+#include "front/going_alone.h"
+#include "front/turn.h"
+#include "node/control/map/removal.h"
+#include "sim/dialect/driver.h"
+#include "sim/operator/profiles.h"
+#include "sim/world/engine.h"
+
+#include <stdio.h>
+
+#define ERROR_SIZE 512
+/* Smaller than the server's, so that logs are truncated and replicas need state transfers. */
+#define LOG_KEEP_SIZE    (UINT64_C(4) * 1024)
+#define WAL_SEGMENT_SIZE (UINT64_C(64) * 1024)
+
+static const struct node_options SERVER_DEFAULTS = {
+    .heartbeat_ms = 50,
+    .election_min_ms = 350,
+    .election_max_ms = 700,
+    .quiet_after_ms = 500,
+    .request_timeout_ms = 5000,
+    .background_rate = UINT64_C(32) << 20,
+    .value_size_max = VALUE_SIZE_MAX,
+    .log_keep_bytes = LOG_KEEP_SIZE,
+    .wal_segment_size = WAL_SEGMENT_SIZE,
+    .parked_max = 65536,
+    .replication = 3,
+    .shard_count = 1,
+    .checksum_every_ms = 60000,
+    .dead_after_ms = DEAD_AFTER_MS,
+    .moves_max = 4,
+    .reshard_pace = 50,
+    .prefer_after_ms = 5000,
+    .founding_wait_ms = 1000,
+    .rejoin = true,
+};
+
+static struct rescue_disk open_storage(struct testbed *bed, node_id place)
+{
+    struct ward_storage *storage = &bed->hosts[place].storage;
+    if (storage->disk == NULL) {
+        ward_storage_init(storage, &bed->prng);
+    }
+    disk_boot(storage->disk);
+    sim_engine_power_on(storage->engine);
+    return (struct rescue_disk){disk_files(storage->disk), storage->engine, WAL_SEGMENT_SIZE};
+}
+
+static int start_node(struct testbed *bed, node_id place, char error[ERROR_SIZE])
+{
+    const struct rescue_disk disk = open_storage(bed, place);
+    hosts_configure(bed, place, &bed->ward.options);
+    bed->ward.options.seed = prng_next(&bed->prng);
+    int err = rescue_alone_finish(&disk, error, ERROR_SIZE);
+    if (err == Q_OK) {
+        err = ward_start(&bed->ward, place, disk.files, disk.engine, error, ERROR_SIZE);
+    }
+    if (err != Q_OK) {
+        return err;
+    }
+    struct node *node = ward_node(&bed->ward, place);
+    struct client_address address = {.protocol = CLIENT_HTTP, .port = TESTBED_CLIENT_PORT};
+    (void)snprintf(address.name, sizeof address.name, "%s", bed->driver->http->name);
+    (void)snprintf(address.host, sizeof address.host, "10.0.0.%u", place);
+    node_advertise(node->control, &address, bed->driver->kind == SESSION_HTTP ? 1 : 0);
+    ward_watch_links(&bed->ward, place);
+    bed->hosts[place].front.node = node;
+    return Q_OK;
+}
+
+static void stop_node(struct testbed *bed, node_id place)
+{
+    struct ward_place *process = &bed->ward.places[place];
+    front_stop(&bed->hosts[place].front);
+    if (wal_in_flight(node_wal(process->node->ctx))) {
+        wal_job_end(node_wal(process->node->ctx), Q_EIO);
+    }
+    ward_stop(&bed->ward, place);
+    process->has_job = false;
+    process->paused_until_ms = 0;
+    bed->hosts[place].is_ending = false;
+}
+
+/* Gives a removed node an empty disk. False: its profile leaves it stopped. */
+static bool start_over(struct testbed *bed, node_id place)
+{
+    struct testbed_host *host = &bed->hosts[place];
+    struct removal removal = {0};
+    const bool is_stored = removal_is_pending(open_storage(bed, place).files, &removal);
+    const bool keeps_data = is_stored && removal.keeps_data;
+    const bool had_fault = (bed->round.impaired & host_bit(place)) != 0;
+    testbed_trace(bed, "host %u has left the cluster, and %s its data", place,
+                  keeps_data ? "keeps" : "drops");
+    if (keeps_data && had_fault) {
+        losses_note_lost_disk(bed, place);
+    }
+    ward_storage_deinit(&host->storage);
+    host->was_removed = true;
+    host->is_installed = bed->ward.options.starts_over;
+    if (!host->is_installed) {
+        return false;
+    }
+    host->must_idle =
+        bed->ward.options.invited_only || removal.awaits_invite || bed->round.impaired == 0;
+    if (!is_stored || removal_store(open_storage(bed, place).files, &removal) != Q_OK) {
+        violation_report(&bed->violation, "removal", "host %u stops without a stored removal",
+                         place);
+    }
+    return true;
+}
+
+static void go_on_alone(struct testbed *bed, node_id place)
+{
+    char error[ERROR_SIZE] = "";
+    testbed_trace(bed, "host %u goes on alone", place);
+    bed->has_gone_alone = true;
+    stop_node(bed, place);
+    struct rescue_disk disk = open_storage(bed, place);
+    disk.engine = sim_engine_copy(disk.engine);
+    sim_engine_power_on(disk.engine);
+    const int decided = rescue_alone_decide(&disk, error, sizeof error);
+    sim_engine_free(disk.engine);
+    const int err = start_node(bed, place, error);
+    Q_CHECK(err == Q_OK);
+    going_alone_restarted(&bed->hosts[place].front, decided == Q_OK);
+}
+
+static void end_process(struct testbed *bed, node_id place)
+{
+    const struct node *node = ward_node(&bed->ward, place);
+    const char *reason = NULL;
+    const int health = node_health(node->ctx, &reason);
+    if (health == Q_OK) {
+        go_on_alone(bed, place);
+        return;
+    }
+    if (health != Q_EGONE) {
+        violation_report(&bed->violation, "stops", "host %u stops: %s", place, reason);
+    }
+    hosts_crash(bed, place, false);
+    if (health == Q_EGONE && start_over(bed, place)) {
+        hosts_start(bed, place);
+    }
+}
+
+static void check_membership(struct testbed *bed, node_id place, const struct cluster_map *map)
+{
+    struct testbed_host *host = &bed->hosts[place];
+    if (host->must_idle && (bed->round.added & host_bit(place)) == 0) {
+        violation_report(&bed->violation, "removal",
+                         "host %u was removed, and is in %s cluster although nobody added it",
+                         place, map->cluster_id == bed->first_cluster_id ? "the" : "another");
+    }
+    host->must_idle = false;
+    host->was_removed = false;
+    if (bed->first_cluster_id == 0) {
+        bed->first_cluster_id = map->cluster_id;
+    }
+    if (map->cluster_id != bed->first_cluster_id && !bed->has_gone_alone) {
+        violation_report(&bed->violation, "one_cluster", "host %u is in a second cluster", place);
+    }
+}
+
+void hosts_configure(const struct testbed *bed, node_id place, struct node_options *out_options)
+{
+    const struct testbed_host *host = &bed->hosts[place];
+    *out_options = SERVER_DEFAULTS;
+    out_options->await_invite = host->awaits_invite;
+    ward_address(&bed->ward, place, out_options->self);
+    if (!host->is_founder) {
+        ward_address(&bed->ward, place, out_options->addresses[out_options->address_count++]);
+    }
+    for (node_id other = 1; other <= TESTBED_HOSTS; other++) {
+        if ((host->listed & host_bit(other)) != 0) {
+            ward_address(&bed->ward, other, out_options->addresses[out_options->address_count++]);
+        }
+    }
+    profiles_tune(bed->driver->name, out_options);
+    bed->driver->configure(bed, place, out_options);
+}
+
+void hosts_found(struct testbed *bed)
+{
+    for (node_id place = 1; place <= bed->founder_count; place++) {
+        struct testbed_host *host = &bed->hosts[place];
+        host->is_installed = true;
+        host->is_founder = true;
+        host->listed = host_bit(bed->founder_count + 1) - host_bit(1);
+        hosts_start(bed, place);
+    }
+}
+
+node_id hosts_pick_spare(struct testbed *bed, const struct cluster_map *map, bool lists_members)
+{
+    const uint32_t members = hosts_in_map(map);
+    const node_id place = testbed_pick(bed, (host_bit(TESTBED_HOSTS + 1) - host_bit(1)) & ~members);
+    struct testbed_host *host = &bed->hosts[place];
+    if (place != NODE_NONE && !host->is_installed) {
+        host->is_installed = true;
+        host->is_founder = false;
+        host->listed = lists_members ? members : 0;
+        host->awaits_invite = !lists_members;
+        hosts_start(bed, place);
+    }
+    return place;
+}
+
+void hosts_start(struct testbed *bed, node_id place)
+{
+    struct testbed_host *host = &bed->hosts[place];
+    if (!host->is_installed || ward_node(&bed->ward, place) != NULL) {
+        return;
+    }
+    testbed_trace(bed, "host %u starts%s", place,
+                  host->storage.disk == NULL ? " on an empty disk" : "");
+    host->front = (struct front){.env = &bed->ward.places[place].env,
+                                 .started_at_ms = testbed_now(bed),
+                                 .value_size_max = VALUE_SIZE_MAX,
+                                 .next_session_id = 1,
+                                 .data_directory = "/sim",
+                                 .place = host->is_founder ? place - 1 : 0,
+                                 .partition_size = (uint8_t)bed->layout};
+    char error[ERROR_SIZE] = "";
+    int err = start_node(bed, place, error);
+    if (err == Q_EGONE && start_over(bed, place)) {
+        err = start_node(bed, place, error);
+    }
+    if (err == Q_OK) {
+        host->front.awaits_invite = node_awaits_invite(host->front.node->ctx);
+    } else if (host->is_installed) {
+        violation_report(&bed->violation, "start", "host %u does not start: %s", place, error);
+    }
+}
+
+void hosts_crash(struct testbed *bed, node_id place, bool loses_power)
+{
+    const struct ward_storage *storage = &bed->hosts[place].storage;
+    if (ward_node(&bed->ward, place) == NULL) {
+        return;
+    }
+    testbed_trace(bed, "host %u %s", place, loses_power ? "loses power" : "exits");
+    (loses_power ? disk_power_loss : disk_kill)(storage->disk);
+    sim_engine_power_off(storage->engine);
+    bed->ward.places[place].is_isolated = true; /* A dead process cancels no requests. */
+    sockets_reset(bed, place);
+    if (bed->hosts[place].front.going_alone != NULL) {
+        going_alone_restarted(&bed->hosts[place].front, false); /* Frees its view change. */
+    }
+    stop_node(bed, place);
+    bed->ward.places[place].is_isolated = false;
+    for (node_id other = 1; other <= TESTBED_HOSTS; other++) {
+        ward_drop_mail(&bed->ward, other, place);
+        if (loses_power) {
+            ward_drop_mail(&bed->ward, place, other);
+        }
+    }
+}
+
+const struct cluster_map *hosts_map(const struct testbed *bed, node_id place)
+{
+    const struct node *node = ward_node(&bed->ward, place);
+    return node != NULL ? node_map(node->ctx) : NULL;
+}
+
+node_id hosts_place_of(const struct cluster_node *member)
+{
+    return (node_id)(member->peer.text[strlen("10.0.0.")] - '0');
+}
+
+uint32_t hosts_in_map(const struct cluster_map *map)
+{
+    uint32_t hosts = 0;
+    for (size_t i = 0; i < map->node_count; i++) {
+        hosts |= host_bit(hosts_place_of(&map->nodes[i]));
+    }
+    return hosts;
+}
+
+uint32_t hosts_installed(const struct testbed *bed)
+{
+    uint32_t hosts = 0;
+    for (node_id place = 1; place <= TESTBED_HOSTS; place++) {
+        hosts |= bed->hosts[place].is_installed ? host_bit(place) : 0;
+    }
+    return hosts;
+}
+
+uint32_t hosts_in_cluster(const struct testbed *bed)
+{
+    uint32_t hosts = 0;
+    for (node_id place = 1; place <= TESTBED_HOSTS; place++) {
+        hosts |= hosts_map(bed, place) != NULL ? host_bit(place) : 0;
+    }
+    return hosts;
+}
+
+uint64_t hosts_after_turn(void *context, node_id place)
+{
+    struct testbed *bed = context;
+    struct testbed_host *host = &bed->hosts[place];
+    const struct node *node = host->front.node;
+    const char *reason = NULL;
+    front_turn(&host->front);
+    if (node_map(node->ctx) != NULL) {
+        check_membership(bed, place, node_map(node->ctx));
+        losses_note_map(bed, place);
+    }
+    host->is_ending = node_health(node->ctx, &reason) != Q_OK ||
+                      (going_alone_turn(&host->front) && !bed->ward.places[place].has_job);
+    const uint64_t front_ms = front_deadline(&host->front);
+    const uint64_t alone_ms = going_alone_deadline(&host->front);
+    return front_ms < alone_ms ? front_ms : alone_ms;
+}
+
+void hosts_step(struct testbed *bed)
+{
+    for (node_id place = 1; place <= TESTBED_HOSTS; place++) {
+        if (bed->hosts[place].is_ending) {
+            end_process(bed, place);
+        }
+    }
+}

@@ -1,0 +1,144 @@
+#include "sim/dialect/losses.h"
+
+#include "base/check.h"
+#include "sim/dialect/driver.h"
+#include "sim/dialect/hosts.h"
+
+#include <inttypes.h>
+
+static uint64_t node_bit(node_id id)
+{
+    Q_CHECK(id < 64);
+    return UINT64_C(1) << id;
+}
+
+/* Returns the members as a set of nodes, and adds their hosts to `holders`. */
+static uint64_t note_members(const struct cluster_map *map,
+                             const struct cluster_members *members,
+                             uint32_t *holders)
+{
+    uint64_t nodes = 0;
+    for (size_t i = 0; i < members->count; i++) {
+        nodes |= node_bit(members->nodes[i]);
+        *holders |= host_bit(hosts_place_of(cluster_map_node(map, members->nodes[i])));
+    }
+    return nodes;
+}
+
+/* NULL unless the key is in a leaderless keyspace that exists. */
+static const struct cluster_shard *find_shard(const struct testbed *bed,
+                                              const struct node_context *ctx,
+                                              uint32_t key)
+{
+    struct buf stored = {0};
+    buf_append_format(&stored, "k%u", key);
+    const struct cluster_keyspace *keyspace =
+        node_keyspace_by_name(ctx, bytes_of_text(bed->driver->locate(key, &stored)));
+    const struct cluster_shard *shard = NULL;
+    if (keyspace != NULL && keyspace->engine == CLUSTER_ENGINE_LEADERLESS) {
+        shard = cluster_map_shard(node_map(ctx),
+                                  node_group_of_key(ctx, keyspace->id, buf_bytes(&stored)));
+    }
+    buf_deinit(&stored);
+    return shard;
+}
+
+static void print_members(const struct cluster_members *members, struct buf *out)
+{
+    for (size_t i = 0; i < members->count; i++) {
+        buf_append_format(out, " %u", members->nodes[i]);
+    }
+}
+
+static void trace_map(const struct testbed *bed, node_id place, const struct cluster_map *map)
+{
+    struct buf text = {0};
+    for (size_t i = 0; i < map->node_count; i++) {
+        const struct cluster_node *member = &map->nodes[i];
+        buf_append_format(&text, " %u@%u", member->id, hosts_place_of(member));
+        if (member->state != CLUSTER_NODE_NORMAL) {
+            buf_append_format(&text, "(%s)", cluster_node_state_text(member->state));
+        }
+    }
+    for (size_t i = 0; i <= map->shard_count; i++) {
+        const struct cluster_shard *shard = i == 0 ? &map->root : &map->shards[i - 1];
+        buf_append_format(&text, "; g%u:", shard->group);
+        print_members(&shard->replicas, &text);
+        if (cluster_shard_is_moving(shard)) {
+            buf_append_text(&text, " ->");
+            print_members(&shard->target, &text);
+        }
+    }
+    testbed_trace(bed, "host %u has map %" PRIu64 " of %04x: node@host%.*s", place, map->version,
+                  (unsigned)(map->cluster_id >> 48), (int)buf_size(&text),
+                  (const char *)buf_bytes(&text).data);
+    buf_deinit(&text);
+}
+
+/* Whether `node` is among `nodes`, and all of them are gone. */
+static bool was_last(uint64_t node, uint64_t nodes, uint64_t gone)
+{
+    return (nodes & node) != 0 && (nodes & ~gone) == 0;
+}
+
+void losses_note_map(struct testbed *bed, node_id place)
+{
+    const struct node_context *ctx = ward_node(&bed->ward, place)->ctx;
+    const struct cluster_map *map = node_map(ctx);
+    struct losses_view *view = &bed->losses.views[place];
+    if (view->cluster_id == map->cluster_id && view->version == map->version) {
+        return;
+    }
+    *view = (struct losses_view){
+        .cluster_id = map->cluster_id, .version = map->version, .self = node_bit(node_self(ctx))};
+    for (size_t i = 0; i < map->node_count; i++) {
+        view->leaving |=
+            map->nodes[i].state == CLUSTER_NODE_REMOVING ? node_bit(map->nodes[i].id) : 0;
+    }
+    for (uint32_t key = 0; key < ROUND_KEYS; key++) {
+        const struct cluster_shard *shard = find_shard(bed, ctx, key);
+        if (shard != NULL) {
+            view->replicas[key] = note_members(map, &shard->replicas, &bed->losses.holders[key]);
+            view->targets[key] = note_members(map, &shard->target, &bed->losses.holders[key]);
+        }
+    }
+    if (bed->is_verbose) {
+        trace_map(bed, place, map);
+    }
+}
+
+void losses_forfeit(struct testbed *bed, node_id place)
+{
+    struct losses *losses = &bed->losses;
+    const uint64_t node = losses->views[place].self;
+    testbed_trace(bed, "host %u is forfeited", place);
+    losses->forfeited |= node;
+    for (node_id viewer = 1; viewer <= TESTBED_HOSTS; viewer++) {
+        const struct losses_view *view = &losses->views[viewer];
+        /* A replica that is leaving may have handed its keys over to this one already. */
+        const uint64_t gone = losses->forfeited | view->leaving;
+        for (size_t key = 0; key < ROUND_KEYS; key++) {
+            if (was_last(node, view->replicas[key], gone) ||
+                was_last(node, view->targets[key], gone)) {
+                bed->order.losses[key] = ORDER_LOSS_ALL;
+            }
+        }
+    }
+}
+
+void losses_note_lost_disk(struct testbed *bed, node_id place)
+{
+    bed->losses.lost_hosts |= host_bit(place);
+}
+
+void losses_conclude(struct testbed *bed)
+{
+    for (size_t key = 0; key < ROUND_KEYS; key++) {
+        const uint32_t lost = hosts_count(bed->losses.lost_hosts & bed->losses.holders[key]);
+        if (lost == 0) {
+            bed->order.losses[key] = ORDER_LOSS_NONE;
+        } else if (bed->order.losses[key] == ORDER_LOSS_NONE) {
+            bed->order.losses[key] = lost == 1 ? ORDER_LOSS_SINGLE_COPIES : ORDER_LOSS_ROUND;
+        }
+    }
+}

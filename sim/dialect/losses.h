@@ -1,0 +1,43 @@
+/* Decides which leaderless writes the faults of a round were allowed to destroy.
+ *
+ * A replica is *forfeited* when its disk is wiped, or when a client removes it while it cannot
+ * answer. A key may be lost whole only if that happens to its last replica. The round's writes to
+ * a key may be lost if one of its replicas was wiped, or was removed during a fault and has set its
+ * data aside. A removed node that deletes its data excuses nothing.
+ */
+#ifndef Q_SIM_DIALECT_LOSSES_H
+#define Q_SIM_DIALECT_LOSSES_H
+
+#include "base/ids.h"
+#include "sim/check/models/write_order.h"
+#include "sim/world/limits.h"
+
+struct testbed;
+
+/* Where one host's newest map has the keys. Sets of nodes have a bit for each node id. */
+struct losses_view {
+    uint64_t cluster_id;
+    uint64_t version;
+    uint64_t self;
+    uint64_t leaving;
+    uint64_t replicas[ROUND_KEYS];
+    uint64_t targets[ROUND_KEYS];
+};
+
+/* Zeroed at the start of each round. */
+struct losses {
+    struct losses_view views[SIM_NODES_MAX + 1]; /* By place. */
+    uint64_t forfeited;                          /* Nodes. */
+    uint32_t lost_hosts;                         /* That may have taken writes with them. */
+    uint32_t holders[ROUND_KEYS];                /* Hosts that any map gave the key to. */
+};
+
+/* Call it after each turn of a host that has a map. */
+void losses_note_map(struct testbed *bed, node_id place);
+void losses_forfeit(struct testbed *bed, node_id place);
+/* The host's data was wiped or set aside. */
+void losses_note_lost_disk(struct testbed *bed, node_id place);
+/* Completes bed->order.losses at the end of the round. */
+void losses_conclude(struct testbed *bed);
+
+#endif

@@ -1,0 +1,12 @@
+/* The faults of a dialect run. Each is a task that counts in round.disturbances until it ends. */
+#ifndef Q_SIM_DIALECT_OUTAGES_H
+#define Q_SIM_DIALECT_OUTAGES_H
+
+#include "sim/dialect/testbed.h"
+
+/* Draws the faults of a round, which begin within its first seconds. */
+void outages_draw(struct testbed *bed);
+/* Draws one more, which hits that host very soon. */
+void outages_aim(struct testbed *bed, node_id place);
+
+#endif

@@ -1,0 +1,125 @@
+/* The state of a dialect run: hosts with front ends in a ward, and the tasks that use them.
+ *
+ * Clients, the operator and faults are tasks: fibers that block in simulated time. A task cannot be
+ * cancelled, so each of its waits has a limit, and its loops end when testbed_has_failed.
+ * Hosts are named by their place in the ward, and sets of hosts are masks of host_bit.
+ */
+#ifndef Q_SIM_DIALECT_TESTBED_H
+#define Q_SIM_DIALECT_TESTBED_H
+
+#include "front/session.h"
+#include "sim/check/models/write_order.h"
+#include "sim/dialect/losses.h"
+#include "sim/world/ward_storage.h"
+
+#define TESTBED_HOSTS       7
+#define TESTBED_CLIENT_PORT 8080
+#define TESTBED_PEER_PORT   18080
+/* The replica manager has a front end and no node. */
+#define TESTBED_MANAGER 0
+
+struct testbed;
+
+struct testbed_host {
+    struct ward_storage storage;
+    struct front front;
+    bool is_installed;
+    uint32_t listed;     /* The hosts that its command line names. */
+    uint32_t contacts;   /* Those of --join. */
+    bool is_founder;     /* Its command line is that of a first node. */
+    bool awaits_invite;  /* By its command line. */
+    bool must_idle;      /* It was removed, and may be in no cluster until a client adds it. */
+    bool was_removed;    /* It has been in no cluster since. */
+    bool is_ending;      /* Its node has failed, or is to restart as a cluster of its own. */
+    node_id removed_via; /* The host that was last asked to remove it. */
+    uint64_t impaired_since_ms;
+    uint64_t impaired_until_ms; /* The end of its latest fault. */
+    uint64_t paused_until_ms;   /* Of its latest pause, even if a crash has ended that. */
+};
+
+struct testbed_task {
+    struct list link;
+    struct testbed *bed;
+    struct fiber *fiber; /* Owned. */
+    void (*run)(struct testbed *bed, void *argument);
+    void *argument;
+    uint64_t wake_at_ms;
+};
+
+/* What has happened in the current round. */
+struct testbed_round {
+    size_t disturbances; /* Faults and operators that have not ended. */
+    uint32_t impaired;   /* Hosts that have had a fault. */
+    uint32_t held_down;  /* Hosts that a fault keeps down now. */
+    uint32_t wiped;      /* Hosts that lose their disk. */
+    uint32_t added;      /* Hosts that the operator has asked to add, ... */
+    uint32_t removed;    /* ... and to remove. */
+    bool is_healed;      /* The faults and the repairs have ended. */
+    bool has_commands;
+    bool has_partition; /* Now. */
+};
+
+struct testbed {
+    const struct dialect_driver *driver;
+    struct ward ward;
+    struct prng prng;
+    struct violation violation;
+    bool is_verbose;
+    uint64_t hash;
+    uint64_t operations;
+    uint64_t faults;
+    uint32_t founder_count; /* They are the first hosts. */
+    uint32_t layout;        /* SHARD_COUNT of `sharded`, or K of `partitioned`. */
+    uint32_t members;       /* The hosts in the cluster when it last converged. */
+    uint64_t first_cluster_id;
+    bool has_gone_alone;        /* Only that gives the cluster another id. */
+    bool has_unfinished_change; /* Some command of the operator has not had a definite answer. */
+    struct testbed_host hosts[TESTBED_HOSTS + 1];
+    struct testbed_round round;
+    struct write_order order;
+    struct losses losses;
+    struct list tasks;
+    struct testbed_task *running;
+    struct list sockets;
+    struct manager *manager; /* Owned by the driver of `replicas`; NULL in other runs. */
+    const struct http_dialect *manager_http;
+};
+
+static inline uint32_t host_bit(node_id place)
+{
+    return UINT32_C(1) << place;
+}
+
+static inline uint32_t hosts_count(uint32_t hosts)
+{
+    return (uint32_t)__builtin_popcount(hosts);
+}
+
+static inline uint64_t testbed_now(const struct testbed *bed)
+{
+    return bed->ward.now_ms;
+}
+
+static inline bool testbed_has_failed(const struct testbed *bed)
+{
+    return bed->violation.found;
+}
+
+/* Without hosts or tasks. The caller owns it. */
+struct testbed *testbed_new(const struct dialect_driver *driver, uint64_t seed, bool is_verbose);
+void testbed_free(struct testbed *bed);
+/* Advances time until all tasks have ended. */
+void testbed_run(struct testbed *bed);
+void testbed_spawn(struct testbed *bed,
+                   void (*run)(struct testbed *bed, void *argument),
+                   void *argument);
+/* Blocks the running task. */
+void testbed_sleep(struct testbed *bed, uint64_t time_ms);
+/* One of these hosts at random; NODE_NONE if there is none. */
+node_id testbed_pick(struct testbed *bed, uint32_t hosts);
+/* Adds to the hash by which two runs of a seed are compared. */
+void testbed_note(struct testbed *bed, struct bytes bytes);
+void testbed_trace(const struct testbed *bed, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+
+#endif
