@@ -57,16 +57,16 @@ const struct op_info op_infos[OP_LIMIT] = {
 
 const struct command command_rows[CMD_LIMIT] = {
 #define COMMAND(id, name, arity, flags, keys, group, syntax, summary, number, function)            \
-    {CMD_##id, name,   arity, flags, {.first = UNWRAP keys}, (enum op)(number), group,             \
-     summary,  syntax, NULL,  0},
+    {CMD_##id, arity,  name, flags, {.first = UNWRAP keys}, (enum op)(number), group,              \
+     summary,  syntax, NULL, 0},
 #define ENCODED(id, name, arity, flags, keys, group, syntax, summary, op, ...)                     \
-    {CMD_##id, name, arity, flags, {.first = UNWRAP keys}, op, group, summary, syntax, NULL, 0},
+    {CMD_##id, arity, name, flags, {.first = UNWRAP keys}, op, group, summary, syntax, NULL, 0},
 #define SERVER(id, name, arity, flags, group, syntax, summary, how, function)                      \
-    {CMD_##id, name, arity, flags, {0}, OP_NOTHING, group, summary, syntax, NULL, 0},
+    {CMD_##id, arity, name, flags, {0}, OP_NOTHING, group, summary, syntax, NULL, 0},
 #define PARENT(id, name, arity, flags, group, summary, first, last)                                \
     {CMD_##id,                                                                                     \
-     name,                                                                                         \
      arity,                                                                                        \
+     name,                                                                                         \
      flags,                                                                                        \
      {0},                                                                                          \
      OP_NOTHING,                                                                                   \

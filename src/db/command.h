@@ -24,8 +24,8 @@ enum command_id {
 
 struct command {
     enum command_id id;
-    const char *name; /* Lower case. */
     int arity;        /* As Redis: with the name; negative = at least. Without trailing options. */
+    const char *name; /* Lower case. */
     uint64_t flags;
     struct key_spec keys;
     enum op op;          /* OP_NOTHING: it is served by the front. */
