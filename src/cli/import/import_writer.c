@@ -8,6 +8,12 @@
 
 static void note_refusal(struct import_writer *writer, struct bytes key, const char *reason)
 {
+    /* A large key is written by several commands in a row, and counts once. */
+    if (writer->refused > 0 && bytes_equal(key, buf_bytes(&writer->last_refused))) {
+        return;
+    }
+    buf_clear(&writer->last_refused);
+    buf_append(&writer->last_refused, key);
     if (writer->refused++ == 0) {
         import_print_key(key, writer->refused_key);
         (void)snprintf(writer->refusal, sizeof writer->refusal, "%s", reason);
@@ -43,6 +49,7 @@ void import_writer_init(struct import_writer *writer, struct cluster_session *re
 void import_writer_deinit(struct import_writer *writer)
 {
     restore_writer_deinit(&writer->writer);
+    buf_deinit(&writer->last_refused);
 }
 
 /* A session_reply_fn: EXISTS. */

@@ -22,6 +22,7 @@ struct import_writer {
     uint64_t refused;
     char refused_key[IMPORT_EXAMPLE_SIZE]; /* The first one, ... */
     char refusal[IMPORT_ERROR_SIZE];       /* ... and why. */
+    struct buf last_refused;               /* Owned: the key that was refused last. */
 };
 
 /* Writes where `reader`, which is borrowed, reads. */
