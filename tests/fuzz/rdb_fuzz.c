@@ -18,5 +18,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         Q_CHECK(rdb_value_print(data[0], version, bytes_of(data + 1, size - 12), &text) != Q_OK);
     }
     buf_deinit(&text);
+    Q_CHECK(rdb_pieces_agree(bytes_of(data + 1, size - 11)));
     return 0;
 }

@@ -68,6 +68,7 @@ void rdb_item_print(const struct rdb_item *item, struct buf *out)
         print_word(out, item->consumer.name);
         buf_append_format(out, "%" PRId64, item->consumer.seen_ms);
         break;
+    case RDB_ITEM_PIECE: buf_append(out, item->piece.bytes); return;
     case RDB_ITEM_OWNED: print_id(out, "owns", item->owned); break;
     }
     buf_append_text(out, ";");
@@ -97,16 +98,41 @@ static int print_item(void *context, const struct rdb_item *item)
     return buf_size(printing->out) <= TEXT_MAX ? Q_OK : Q_ETOOBIG;
 }
 
-int rdb_value_print(uint8_t type, uint32_t version, struct bytes value, struct buf *out)
+static int print_value(
+    uint8_t type, uint32_t version, uint64_t split_above, struct bytes value, struct buf *out)
 {
     struct printing printing = {.input = reader_of(value), .out = out};
-    struct rdb_reader reader = {read_input, lend_room, print_item,
-                                &printing,  &printing, .version = version};
+    struct rdb_reader reader = {read_input,
+                                lend_room,
+                                print_item,
+                                &printing,
+                                &printing,
+                                .version = version,
+                                .split_above = split_above};
     const int err = rdb_read_value(&reader, type);
     for (size_t i = 0; i < RDB_ROOM_COUNT; i++) {
         heap_free(printing.rooms[i]);
     }
     return err == Q_OK && !reader_is_done(&printing.input) ? Q_EPROTO : err;
+}
+
+int rdb_value_print(uint8_t type, uint32_t version, struct bytes value, struct buf *out)
+{
+    return print_value(type, version, 0, value, out);
+}
+
+bool rdb_pieces_agree(struct bytes string)
+{
+    struct buf whole = {0};
+    struct buf pieces = {0};
+    const int err = print_value(RDB_TYPE_STRING, 0, 0, string, &whole);
+    bool agree = print_value(RDB_TYPE_STRING, 0, 1, string, &pieces) == err;
+    /* Pieces are printed without the final ';'. */
+    agree &= err != Q_OK || (buf_size(&pieces) + 1 >= buf_size(&whole) &&
+                             bytes_has_prefix(buf_bytes(&whole), buf_bytes(&pieces)));
+    buf_deinit(&whole);
+    buf_deinit(&pieces);
+    return agree || err == Q_ETOOBIG;
 }
 
 static void print_record(const struct rdb_record *record, struct buf *out)

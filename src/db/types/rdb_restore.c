@@ -237,6 +237,7 @@ static int take_item(void *context, const struct rdb_item *item)
     case RDB_ITEM_GROUP: return take_group(stream, &item->group);
     case RDB_ITEM_PENDING: return take_pending(stream, &item->pending);
     case RDB_ITEM_CONSUMER: return take_consumer(stream, &item->consumer);
+    case RDB_ITEM_PIECE: return Q_EPROTO; /* RESTORE does not ask for pieces. */
     case RDB_ITEM_OWNED: break;
     }
     return take_owned(stream, item->owned);

@@ -55,6 +55,7 @@ static void read_header(struct rdb_file *file)
                                        .room = file->source.room,
                                        .room_context = file->source.room_context,
                                        .visit = visit_item,
+                                       .split_above = file->source.split_above,
                                        .context = file};
     rdb_fail(&file->reader, read_counted(file, header, sizeof header));
     const bool is_valkey = memcmp(header, "VALKEY", 6) == 0;

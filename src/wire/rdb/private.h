@@ -27,6 +27,8 @@ uint64_t rdb_read_length_after(struct rdb_reader *reader, uint64_t first);
 uint8_t *rdb_room(struct rdb_reader *reader, enum rdb_room room, uint64_t size);
 /* Hands the item to the visitor, unless the reader has failed. */
 void rdb_emit(struct rdb_reader *reader, const struct rdb_item *item);
+/* Visits a string of `size` bytes in pieces. `compressed_size` is 0 unless it is in LZF. */
+void rdb_read_pieces(struct rdb_reader *reader, uint64_t size, uint64_t compressed_size);
 /* `revision` is 1 to 5, as in RDB_TYPE_STREAM_*. */
 void rdb_read_stream(struct rdb_reader *reader, int revision);
 

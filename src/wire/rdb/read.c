@@ -70,13 +70,36 @@ uint64_t rdb_read_length(struct rdb_reader *reader)
     return rdb_read_length_after(reader, rdb_read_uint(reader, 1));
 }
 
-static struct bytes read_compressed(struct rdb_reader *reader, enum rdb_room room)
+/* What precedes the bytes of a string. */
+struct string_head {
+    uint64_t size;
+    uint64_t compressed_size; /* 0 = it is not compressed. */
+    size_t integer_width;     /* 0 = it is not stored as an integer. */
+};
+
+static struct string_head read_string_head(struct rdb_reader *reader)
 {
-    const uint64_t compressed_size = rdb_read_length(reader);
-    const uint64_t size = rdb_read_length(reader);
-    const bool is_possible =
-        size > 0 && compressed_size > 0 && size / LZF_RATIO_MAX <= compressed_size;
-    rdb_fail(reader, is_possible ? Q_OK : Q_EPROTO);
+    const uint64_t first = rdb_read_uint(reader, 1);
+    struct string_head head = {0};
+    if (first == STRING_LZF) {
+        head.compressed_size = rdb_read_length(reader);
+        head.size = rdb_read_length(reader);
+        const bool is_possible = head.size > 0 && head.compressed_size > 0 &&
+                                 head.size / LZF_RATIO_MAX <= head.compressed_size;
+        rdb_fail(reader, is_possible ? Q_OK : Q_EPROTO);
+    } else if (first >= STRING_INT8 && first <= STRING_INT32) {
+        head.integer_width = (size_t)1 << (first - STRING_INT8);
+    } else {
+        head.size = rdb_read_length_after(reader, first);
+    }
+    return head;
+}
+
+static struct bytes read_compressed(struct rdb_reader *reader,
+                                    enum rdb_room room,
+                                    uint64_t size,
+                                    uint64_t compressed_size)
+{
     uint8_t *in = rdb_room(reader, RDB_ROOM_COMPRESSED, compressed_size);
     (void)read_into(reader, in, compressed_size);
     uint8_t *out = rdb_room(reader, room, size);
@@ -90,20 +113,25 @@ static struct bytes read_compressed(struct rdb_reader *reader, enum rdb_room roo
     return bytes_of(out, size);
 }
 
-struct bytes rdb_read_string(struct rdb_reader *reader, enum rdb_room room)
+static struct bytes read_string_after(struct rdb_reader *reader,
+                                      enum rdb_room room,
+                                      struct string_head head)
 {
-    const uint64_t first = rdb_read_uint(reader, 1);
-    if (first == STRING_LZF) {
-        return read_compressed(reader, room);
+    if (head.compressed_size > 0) {
+        return read_compressed(reader, room, head.size, head.compressed_size);
     }
-    if (first >= STRING_INT8 && first <= STRING_INT32) {
-        const size_t width = (size_t)1 << (first - STRING_INT8);
+    if (head.integer_width > 0) {
+        const size_t width = head.integer_width;
         const int64_t number = sign_extend(rdb_read_uint(reader, width), 8 * width);
         uint8_t *out = rdb_room(reader, room, 20);
         return bytes_of(out, out != NULL ? bytes_from_int64(number, out) : 0);
     }
-    const uint64_t size = rdb_read_length_after(reader, first);
-    return read_into(reader, rdb_room(reader, room, size), size);
+    return read_into(reader, rdb_room(reader, room, head.size), head.size);
+}
+
+struct bytes rdb_read_string(struct rdb_reader *reader, enum rdb_room room)
+{
+    return read_string_after(reader, room, read_string_head(reader));
 }
 
 /* ---- values ---- */
@@ -153,9 +181,14 @@ static const struct encoding {
     [RDB_TYPE_STREAM_5] = {RDB_STREAM, LAYOUT_STREAM, .revision = 5},
 };
 
-static void read_element(struct rdb_reader *reader)
+static void read_element(struct rdb_reader *reader, enum rdb_kind kind)
 {
-    const struct bytes element = rdb_read_string(reader, RDB_ROOM_FIRST);
+    const struct string_head head = read_string_head(reader);
+    if (kind == RDB_STRING && reader->split_above > 0 && head.size > reader->split_above) {
+        rdb_read_pieces(reader, head.size, head.compressed_size);
+        return;
+    }
+    const struct bytes element = read_string_after(reader, RDB_ROOM_FIRST, head);
     rdb_emit(reader, &(struct rdb_item){.kind = RDB_ITEM_ELEMENT, .element = element});
 }
 
@@ -242,7 +275,7 @@ static void read_part(struct rdb_reader *reader, uint8_t type, uint64_t first_ms
     } else if (encoding->kind == RDB_ZSET) {
         read_member(reader, type);
     } else {
-        read_element(reader);
+        read_element(reader, encoding->kind);
     }
 }
 

@@ -26,7 +26,17 @@ enum rdb_item_kind {
     RDB_ITEM_GROUP,
     RDB_ITEM_PENDING,
     RDB_ITEM_CONSUMER,
-    RDB_ITEM_OWNED
+    RDB_ITEM_OWNED,
+    RDB_ITEM_PIECE /* Of a string above rdb_reader.split_above. */
+};
+
+#define RDB_PIECE_SIZE ((size_t)4096)
+
+/* The first piece of a string is empty, and its offset is the string's size. The others follow in
+ * order, each of RDB_PIECE_SIZE bytes except the last. */
+struct rdb_piece {
+    uint64_t offset;
+    struct bytes bytes;
 };
 
 struct rdb_member {
@@ -48,6 +58,7 @@ struct rdb_item {
         struct rdb_pending pending;
         struct rdb_consumer consumer;
         struct rdb_id owned;
+        struct rdb_piece piece;
     };
 };
 
@@ -65,8 +76,9 @@ struct rdb_reader {
     int (*visit)(void *context, const struct rdb_item *item);
     void *context;
     void *room_context;
-    uint32_t version; /* Of the file or payload. */
-    int err;          /* Q_EPROTO: the input is malformed. */
+    uint32_t version;     /* Of the file or payload. */
+    int err;              /* Q_EPROTO: the input is malformed. */
+    uint64_t split_above; /* A longer string value is visited in pieces; 0 = none is. */
 };
 
 enum rdb_kind rdb_kind_of(uint8_t type, uint32_t version);
