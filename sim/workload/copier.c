@@ -121,7 +121,7 @@ static bool add_tree(struct copier *copier,
             left--;
         }
     }
-    if (type == &type_string) {
+    if (dump.kind == RECORD_STRING) {
         collection.err =
             chunks_read_stored(engine, NULL, copier->opening.cut.group, contents, &scratch);
         digest = record_digest_value(digest, buf_bytes(&scratch));

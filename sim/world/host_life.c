@@ -90,6 +90,7 @@ static void set_node_options(struct host *host, struct node_options *out)
         .lease_ms = lease_ms_of(host),
         .request_timeout_ms = options->request_timeout_ms,
         .value_size_max = VALUE_SIZE_DEFAULT,
+        .bitmap_size_max = BITMAP_SIZE_MAX,
         .log_keep_bytes = options->log_keep_bytes << keep_shift(host),
         .log_retain_min = options->log_retain_min,
         .hint_bytes_max = options->hints ? LOG_KEEP_BYTES : 0,
@@ -138,6 +139,7 @@ static void set_front(struct host *host)
                                  .env = &host->env,
                                  .started_at_ms = host->env.monotonic_ms(host),
                                  .value_size_max = VALUE_SIZE_DEFAULT,
+                                 .bitmap_size_max = BITMAP_SIZE_MAX,
                                  .next_session_id = 1,
                                  .data_directory = "/sim"};
     (void)snprintf(host->front.run_id, sizeof host->front.run_id, "%040llx",

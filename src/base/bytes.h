@@ -32,6 +32,11 @@ static inline bool bytes_equal(struct bytes a, struct bytes b)
     return a.size == b.size && (a.size == 0 || memcmp(a.data, b.data, a.size) == 0);
 }
 
+static inline bool bytes_are_zero(struct bytes a)
+{
+    return a.size == 0 || (a.data[0] == 0 && memcmp(a.data, a.data + 1, a.size - 1) == 0);
+}
+
 static inline bool bytes_has_prefix(struct bytes a, struct bytes prefix)
 {
     return a.size >= prefix.size && bytes_equal(bytes_of(a.data, prefix.size), prefix);

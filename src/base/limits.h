@@ -28,6 +28,8 @@
 #define REQUEST_ARGS_MAX    ((size_t)1 << 20)          /* Arguments of one command, e.g. MSET. */
 #define REQUEST_SIZE_MAX    ((size_t)32 * 1024 * 1024) /* All arguments of one command. */
 #define INLINE_SIZE_MAX     ((size_t)64 * 1024)        /* An inline command, as Redis. */
+/* 2^32 bits, as in Redis. Only the bit commands take a string past VALUE_SIZE_MAX. */
+#define BITMAP_SIZE_MAX ((size_t)512 * 1024 * 1024)
 /* As many arguments as release 0.1.0 decodes. Also the limit in leaderless keyspaces, where each
  * key is a request of its own, and the least that a memory budget allows. */
 #define REQUEST_ARGS_FEW ((size_t)1 << 16)

@@ -19,11 +19,15 @@ static bool has_elements(enum record_kind kind)
 {
     return kind == RECORD_LIST || kind == RECORD_SET || kind == RECORD_SIBLINGS ||
            kind == RECORD_HASH || kind == RECORD_FIELDS || kind == RECORD_COMPOUND ||
-           kind == RECORD_ZSET || kind == RECORD_STREAM || kind == RECORD_EXPIRING_HASH;
+           kind == RECORD_ZSET || kind == RECORD_STREAM || kind == RECORD_EXPIRING_HASH ||
+           kind == RECORD_BITMAP;
 }
 
 unsigned record_format_of(enum record_kind kind)
 {
+    if (kind == RECORD_BITMAP) {
+        return RECORD_FORMAT_5;
+    }
     if (kind == RECORD_EXPIRING_HASH) {
         return RECORD_FORMAT_3;
     }
@@ -138,7 +142,8 @@ static int read_key(struct record_reader *reader, struct reader *r, struct recor
         reader->elements_left = record->count;
         reader->key_digest = digest;
         reader->kind = record->kind;
-        const bool is_whole = record->kind != RECORD_EXPIRING_HASH || record->count % 3 == 0;
+        const bool is_whole = (record->kind != RECORD_EXPIRING_HASH || record->count % 3 == 0) &&
+                              (record->kind != RECORD_BITMAP || record->count % 2 == 0);
         return record->count > 0 && is_whole ? Q_OK : Q_EPROTO;
     }
     if (!read_value(r, &record->value)) {

@@ -12,6 +12,7 @@
  *                then its string, its member, or its field and value (base/record_parts)
  *   zset    'Z'  since format 2, as a list: each score as text, and behind it its member
  *   stream  'X'  since format 2, as a list: the name of each element, and behind it its value
+ *   bitmap  'P'  since format 5, as a list: each offset as text, and behind it the bytes there
  *   expiring hash 'V' since format 3, as a list: for each field its expiry time (u64, 0 = never),
  * its name and its value slot    'T'  slot u16  keys u64  size u64  digest u64     what a hash slot
  * comes to end     'E'  keys u64  digest u64                         what everything before it
@@ -36,6 +37,8 @@
 #define RECORD_FORMAT_2 2u
 /* Adds RECORD_EXPIRING_HASH, which only a cluster of version 3 can hold. */
 #define RECORD_FORMAT_3 3u
+/* Adds RECORD_BITMAP, from cluster version 5 on. Format 4 of a backup added no record. */
+#define RECORD_FORMAT_5 5u
 
 #define RECORD_DESCRIPTOR_SIZE 9
 #define RECORD_TIME_SIZE       8
@@ -57,7 +60,8 @@ enum record_kind {
     RECORD_ZSET = 'Z',
     RECORD_STREAM = 'X',
     RECORD_EXPIRING_HASH = 'V',
-    RECORD_ELEMENT = 1, /* Of the LIST, SET ... before it; has no byte of its own. */
+    RECORD_BITMAP = 'P', /* A string above VALUE_SIZE_MAX, in pieces. */
+    RECORD_ELEMENT = 1,  /* Of the LIST, SET ... before it; has no byte of its own. */
     RECORD_SLOT = 'T',
     RECORD_END = 'E'
 };

@@ -90,6 +90,11 @@ Q_NOINLINE static bool check_arguments(struct parse *parse)
     return !is_refused;
 }
 
+static bool writes_bitmap(enum command_id id)
+{
+    return id == CMD_SETBIT || id == CMD_BITFIELD || id == CMD_BITOP || id == CMD_Q_BITRESTORE;
+}
+
 bool command_parse(struct parse *parse)
 {
     const struct command *command = parse->command;
@@ -108,6 +113,8 @@ bool command_parse(struct parse *parse)
         request->a = (int64_t)parse->value_size_max;
     } else if (command->id == CMD_XINFO_CONSUMERS || command->id == CMD_XINFO_STREAM) {
         request->a = parse->has_newer_replies;
+    } else if (writes_bitmap(command->id)) {
+        request->a = parse->lacks_version_5 ? 0 : parse->bitmap_size_max;
     }
     return (command->id != CMD_COPY || parse_copy(parse)) &&
            ((command->id != CMD_SORT && command->id != CMD_SORT_RO) || parse_sort(parse)) &&

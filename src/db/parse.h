@@ -22,11 +22,13 @@ struct parse {
     /* For COPY ... DB and the patterns of SORT, which are refused if these are left zero. */
     const struct cluster_keyspace *keyspace;
     bool may_read_any_key;
-    bool may_cross_shards;   /* The keyspace has transactions across shards. */
-    bool is_run_at_once;     /* So the errors that its function finds in the arguments can wait. */
-    uint64_t value_size_max; /* For the values in the payload of RESTORE; 0 = the largest. */
-    bool has_newer_replies;  /* XINFO has the fields that Redis 7.2 added. Cluster version 3. */
-    bool lacks_version_4;    /* The options that need cluster version 4 are refused. */
+    bool may_cross_shards;    /* The keyspace has transactions across shards. */
+    bool is_run_at_once;      /* So the errors that its function finds in the arguments can wait. */
+    uint64_t value_size_max;  /* For the values in the payload of RESTORE; 0 = the largest. */
+    bool has_newer_replies;   /* XINFO has the fields that Redis 7.2 added. Cluster version 3. */
+    bool lacks_version_4;     /* The options that need cluster version 4 are refused. */
+    bool lacks_version_5;     /* Likewise. */
+    uint32_t bitmap_size_max; /* From cluster version 5 on; 0 = VALUE_SIZE_MAX. */
     /* Results. */
     bool reads_any_key;     /* Besides those that it names. */
     reply_adapter_fn adapt; /* To be applied to the reply; NULL = it is typed already. */

@@ -118,6 +118,7 @@ struct front {
     int process_id;         /* For INFO. */
     bool checks_access;     /* There are users, or may be: `directory` sets it. */
     uint64_t value_size_max;
+    uint32_t bitmap_size_max;
     /* For CONFIG GET. */
     size_t clients_max;
     uint32_t idle_timeout_ms;

@@ -218,6 +218,7 @@ static void fill_front(struct server *server)
     front->started_at_ms = clock_monotonic_ms();
     front->process_id = getpid();
     front->value_size_max = server->config.node.value_size_max;
+    front->bitmap_size_max = server->config.node.bitmap_size_max;
     front->clients_max = server->config.connections_max;
     front->share.memory = &server->client_memory;
     front->idle_timeout_ms = server->config.idle_timeout_ms;

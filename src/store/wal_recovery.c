@@ -300,12 +300,6 @@ static int replay_all(struct recovery *r)
     return Q_OK;
 }
 
-static bool is_zero(struct bytes bytes)
-{
-    return bytes.size == 0 ||
-           (bytes.data[0] == 0 && memcmp(bytes.data, bytes.data + 1, bytes.size - 1) == 0);
-}
-
 /* Writes zeros over everything behind the end that is not zero yet: the remains of a torn batch
  * must not come back to life when a later batch happens to end where they begin. */
 static int zero_rest(struct recovery *r)
@@ -314,7 +308,7 @@ static int zero_rest(struct recovery *r)
     const struct wal_device *device = &r->wal->device;
     for (uint64_t offset = r->end; offset < r->reader.size; offset += REPAIR_CHUNK) {
         const struct bytes chunk = wal_reader_bytes(&r->reader, offset, REPAIR_CHUNK);
-        if (is_zero(chunk)) {
+        if (bytes_are_zero(chunk)) {
             continue;
         }
         Q_MARK(WAL_TORN_CUT);

@@ -170,7 +170,7 @@ def check():
     wanted = [("warning", "commands", "debug is not supported"),
               ("warning", "eviction", "allkeys-lru"), ("warning", "follow", "repl-backlog-size"),
               ("warning", "functions", "tools"), ("warning", "users", "app is not copied"),
-              ("blocker", "keys", "string over 16 MiB (huge)"),
+              ("warning", "keys", "string over 16 MiB (huge)"),
               ("blocker", "keys", "element over 16 MiB (wide)"),
               ("blocker", "keys", "key name over 16 KiB"),
               ("warning", "keys", "database 20 needs a keyspace")]

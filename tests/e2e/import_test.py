@@ -205,9 +205,8 @@ def left_out():
         there.ok("SET", "huge", "x" * 16_777_217)
         there.ok("SET", "k" * 17_000, "1")
     found = told(["redis", ADDRESS], "--db", "4", "--keyspace", "3", code=1)
-    equal([(left["type"], left["count"]) for left in found["left_out"]],
-          [("string over 16 MiB", 1)])
-    equal((found["same"], found["refused"], found["missing"]["count"]), (1, 5, 5))
+    equal(found["left_out"], [])
+    equal((found["same"], found["refused"], found["missing"]["count"]), (1, 6, 6))
     with keyspace(3) as here:
         equal(here.ok("DBSIZE"), 1)
         equal(here.ok("EXISTS", "list"), 0)  # Nothing is half there.

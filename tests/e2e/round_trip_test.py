@@ -34,6 +34,7 @@ RECIPES = f"""
     {PENDING}; XACK s g 1-0; XCLAIM s g d 0 2-0; XSETID s 1000-5
     {PENDING}; XAUTOCLAIM s g d 0 0 COUNT 1; XGROUP DELCONSUMER s g c
     {PENDING}; XGROUP DESTROY s g
+    Q.BITRESTORE b ? ? 9000 ?
     ZADD z ? a ? b ? c ? d; ZINCRBY z ? e; ZMPOP 1 z MIN; ZPOPMIN z; ZPOPMAX z; ZDIFFSTORE y 1 z
     ZADD z 0 a 0 b 0 c 0 d; ZREM z a; ZREMRANGEBYLEX z - [b; ZRANGESTORE y z 0 ?
     ZADD z ? a ? b ? c ? d; ZREMRANGEBYRANK z 0 0; ZREMRANGEBYSCORE z ? ?

@@ -58,7 +58,7 @@ def restore_limit():
         equal(client.ok("LLEN", "copy"), 3)
         client.ok("SETBIT", "bits", 3 << 23, 1)
         refused(client, "value-size-max", "RESTORE", "large", 0, client.ok("DUMP", "bits"))
-        refused(client, "value-size-max", "SETBIT", "bits", 1 << 27, 1)
+        refused(client, "value-size-max", "SETRANGE", "bits", 1 << 24, 1)
         client.ok("FLUSHDB")
 
 

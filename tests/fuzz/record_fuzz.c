@@ -21,6 +21,7 @@ static void check_back(struct bytes in, const struct record *record)
     case RECORD_FIELDS:
     case RECORD_COMPOUND:
     case RECORD_ZSET:
+    case RECORD_BITMAP:
     case RECORD_STREAM:
     case RECORD_EXPIRING_HASH:
     case RECORD_SIBLINGS: record_write_head(&w, record); break;

@@ -8,7 +8,8 @@
 
 #define BITS 64
 /* The bits span 32 KiB, and a string of more than 16 KiB is stored in chunks. */
-#define BIT_STRIDE 4093U
+#define BIT_STRIDE      4093U
+#define WIDE_BIT_STRIDE (UINT32_MAX / (BITS - 1))
 /* A sketch turns dense at about 1,700 elements. */
 #define ELEMENTS_MAX 2500
 #define ELEMENTS_ADD 200
@@ -48,26 +49,46 @@ void model_expect_range(struct model_step *step, int64_t min, int64_t max)
 
 /* ---- bitmaps ---- */
 
+static uint32_t bit_offset(const struct value_model *model, uint32_t i)
+{
+    return i * (model->is_wide ? WIDE_BIT_STRIDE : BIT_STRIDE);
+}
+
 static void read_bits(const struct value_model *model, struct model_step *step)
 {
     buf_append_format(&step->command, "BITFIELD_RO %s", model->key);
     for (uint32_t i = 0; i < BITS; i++) {
-        buf_append_format(&step->command, " GET u1 %u", i * BIT_STRIDE);
+        buf_append_format(&step->command, " GET u1 %u", bit_offset(model, i));
         model_expect(step, "%u", (unsigned)(model->bits >> i & 1));
     }
 }
 
 static void set_bit(struct value_model *model, struct prng *prng, struct model_step *step)
 {
+    if (!model->exists) {
+        model->is_wide = model->has_version_5 && prng_chance(prng, 1, 2);
+    }
     const uint32_t i = (uint32_t)prng_below(prng, BITS);
     const bool is_set = prng_chance(prng, 3, 4);
-    const uint32_t size = i * BIT_STRIDE / 8 + 1;
-    buf_append_format(&step->command, "SETBIT %s %u %d", model->key, i * BIT_STRIDE, is_set);
+    const uint32_t size = bit_offset(model, i) / 8 + 1;
+    buf_append_format(&step->command, "SETBIT %s %u %d", model->key, bit_offset(model, i), is_set);
     model_expect(step, "%u", (unsigned)(model->bits >> i & 1));
     step->writes = true;
     model->bits = (model->bits & ~(UINT64_C(1) << i)) | (uint64_t)is_set << i;
     model->size = size > model->size ? size : model->size;
     model->exists = true;
+}
+
+/* Combines the bitmap with itself, in place. */
+static void combine_bits(struct value_model *model, struct prng *prng, struct model_step *step)
+{
+    const bool clears = prng_chance(prng, 1, 8);
+    const char *keeping = prng_chance(prng, 1, 2) ? "AND" : "OR";
+    buf_append_format(&step->command, "BITOP %s %s %s %s", clears ? "XOR" : keeping, model->key,
+                      model->key, model->key);
+    model_expect(step, "%u", model->size);
+    step->writes = true;
+    model->bits = clears ? 0 : model->bits;
 }
 
 static void draw_bitmap(struct value_model *model, struct prng *prng, struct model_step *step)
@@ -79,13 +100,15 @@ static void draw_bitmap(struct value_model *model, struct prng *prng, struct mod
         break;
     case 1:
         buf_append_format(&step->command, "BITPOS %s 1", model->key);
-        model_expect(step, "%d",
-                     model->bits == 0 ? -1 : __builtin_ctzll(model->bits) * (int)BIT_STRIDE);
+        model_expect(step, "%lld",
+                     model->bits == 0 ? -1LL
+                                      : bit_offset(model, (uint32_t)__builtin_ctzll(model->bits)));
         break;
     case 2:
         buf_append_format(&step->command, "STRLEN %s", model->key);
         model_expect(step, "%u", model->size);
         break;
+    case 3: (model->is_wide ? combine_bits : set_bit)(model, prng, step); break;
     default: set_bit(model, prng, step);
     }
 }
@@ -177,7 +200,7 @@ void value_model_draw(struct value_model *model, struct prng *prng, struct model
         delete_key(model, out_step);
     } else if (kind <= 6 && model->exists) {
         change_key(model, kind % 2 == 0, out_step);
-    } else if (kind <= 8 && model->exists) {
+    } else if (kind <= 8 && model->exists && !model->is_wide) {
         dump_and_restore(model, out_step);
     } else if (kind == 9) {
         set_neighbors(model, out_step);

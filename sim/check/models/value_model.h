@@ -41,6 +41,7 @@ struct stream_model {
     struct model_entry entries[MODEL_ENTRIES_MAX]; /* All that were ever added. */
     uint32_t count;
     uint32_t delivered; /* The group reads on from this entry. */
+    uint32_t read;      /* The entries up to the last one that the group was given. */
 };
 
 struct hash_model {
@@ -52,8 +53,10 @@ struct hash_model {
 /* A plain value: a copy keeps the state from before a command. */
 struct value_model {
     enum model_type type;
-    char key[32]; /* Its last character alternates, as the value is renamed or copied. */
-    bool exists;  /* For certain. */
+    char key[32];       /* Its last character alternates, as the value is renamed or copied. */
+    bool exists;        /* For certain. */
+    bool has_version_5; /* Every node has the commands and limits of cluster version 5. */
+    bool is_wide;       /* Bitmap: its bits span 2^32. */
     struct hash_model hash;
     struct sorted_set_model sorted_set;
     struct stream_model stream;

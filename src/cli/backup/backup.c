@@ -217,7 +217,7 @@ static int share_file(struct backup *backup, uint32_t number, struct data_file *
     if (backup->request->may_refer && !object_store_is_directory(backup->store)) {
         (void)snprintf(file->folder, sizeof file->folder, "%s",
                        strrchr(object_store_location(source), '/') + 1);
-        backup_need_format(backup, MANIFEST_FORMAT);
+        backup_need_format(backup, MANIFEST_FORMAT_CHAINS);
     } else {
         char from[DATA_FILE_NAME_SIZE];
         char to[DATA_FILE_NAME_SIZE];

@@ -66,6 +66,10 @@ static int store_result(struct backup *backup,
     struct shard_chain chain;
     manifest_get_chain(old, &chain);
     const size_t shared_count = chain.count;
+    if (cluster_number(backup->map, "cluster_version") >= 5) {
+        /* A delta may hold newer records than the shard file before it. */
+        backup_need_format(backup, cut_seen_format(&backup->cuts, &shard->cut));
+    }
     if (diff->keys == chain.keys && diff->digest == chain.digest) {
         backup_need_format(backup, backup_old_format(&backup->old, old));
         backup_set_data(shard, &chain, shared_count);
@@ -81,7 +85,7 @@ static int store_result(struct backup *backup,
     chain.files[chain.count++] = diff->delta->out.file;
     chain.keys = diff->keys;
     chain.digest = diff->digest;
-    backup_need_format(backup, MANIFEST_FORMAT);
+    backup_need_format(backup, MANIFEST_FORMAT_CHAINS);
     backup_set_data(shard, &chain, shared_count);
     return Q_OK;
 }

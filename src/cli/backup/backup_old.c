@@ -124,7 +124,7 @@ static bool read_table(const struct backup_old *old, const json_t *data, struct 
 unsigned backup_old_format(const struct backup_old *old, const json_t *data)
 {
     struct shard_table table = {0};
-    const unsigned format = read_table(old, data, &table) ? table.format : MANIFEST_FORMAT;
+    const unsigned format = read_table(old, data, &table) ? table.format : MANIFEST_FORMAT_CHAINS;
     shard_table_deinit(&table);
     return format;
 }

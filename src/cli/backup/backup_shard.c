@@ -1,5 +1,6 @@
 /* One shard of a backup: what has changed is fetched, the rest is taken from the old one. */
 #include "base/err.h"
+#include "base/min_max.h"
 #include "base/os/clock.h"
 #include "cli/backup/backup.h"
 #include "db/archive/row_page.h"
@@ -177,7 +178,8 @@ int backup_read_table(struct backup *backup,
     }
     const unsigned seen = cut_seen_format(&backup->cuts, &shard->cut);
     const unsigned format = seen > 0 ? seen : format_limit(backup);
-    out_table->format = format < RECORD_FORMAT_3 ? format : RECORD_FORMAT_3;
+    out_table->format =
+        format >= RECORD_FORMAT_5 ? RECORD_FORMAT_5 : (unsigned)min_u64(format, RECORD_FORMAT_3);
     return Q_OK;
 }
 
@@ -253,7 +255,7 @@ static int copy_rows(struct backup *backup, struct backup_shard *shard)
     result = result == Q_OK ? data_writer_commit(&writer) : result;
     if (result == Q_OK) {
         backup_set_data(shard, &(struct shard_chain){.files = {writer.file}, .count = 1}, 0);
-        backup_need_format(backup, MANIFEST_FORMAT);
+        backup_need_format(backup, MANIFEST_FORMAT_CHAINS);
     }
     data_writer_close(&writer);
     buf_deinit(&page);

@@ -14,10 +14,11 @@
 #define SERIES_LATEST "latest"
 
 #define MANIFEST_NAME "manifest.json"
-/* The latest, for deltas, rows and files of other backups. Any other backup has the newest format
- * of its shard files. */
-#define MANIFEST_FORMAT  4
-#define SHARD_DELTAS_MAX 30
+/* A backup has the newest format of its records, and at least MANIFEST_FORMAT_CHAINS if it has
+ * deltas, rows or files of other backups. */
+#define MANIFEST_FORMAT_CHAINS 4
+#define MANIFEST_FORMAT        5 /* The latest. */
+#define SHARD_DELTAS_MAX       30
 
 /* Returns the store's result. */
 int manifest_store(struct object_store *store, const json_t *manifest);

@@ -16,10 +16,12 @@ struct part_reader {
     struct buf name;   /* Owned. */
 };
 
-/* Whether a part of that kind is two elements. The name of a sorted set's part is its score. */
+/* Whether a part of that kind is two elements. The name of a sorted set's part is its score, and
+ * that of a bitmap's part its offset. */
 static inline bool part_has_name(enum record_kind kind)
 {
-    return kind == RECORD_HASH || kind == RECORD_ZSET || kind == RECORD_STREAM;
+    return kind == RECORD_HASH || kind == RECORD_ZSET || kind == RECORD_STREAM ||
+           kind == RECORD_BITMAP;
 }
 
 /* Takes each record of a key in turn. True when it completes a part, which borrows from the record

@@ -264,13 +264,16 @@ bool restore_is_supported(const struct restore *restore)
 {
     const bool has_functions =
         restore->name[0] == '\0' && json_object_get(restore->manifest, "functions") != NULL;
+    const bool has_bitmaps = restore->record_format >= RECORD_FORMAT_5;
+    const int needed = has_bitmaps ? 5 : 3;
     if ((has_functions || restore->record_format >= RECORD_FORMAT_3) &&
-        cluster_number(restore->cluster, "cluster_version") < 3) {
+        cluster_number(restore->cluster, "cluster_version") < needed) {
+        const char *what = has_functions ? "functions" : "hash fields that expire";
         cluster_complain(&restore->request->client,
-                         "the backup has %s, which need cluster version 3. "
+                         "the backup has %s, which need cluster version %d. "
                          "Nothing was changed: restore into a new cluster of this release, or run "
                          "`quorate upgrade finalize`",
-                         has_functions ? "functions" : "hash fields that expire");
+                         has_bitmaps ? "bitmaps of more than 16 MiB" : what, needed);
         return false;
     }
     const json_t *keyspaces = json_object_get(restore->manifest, "keyspaces");

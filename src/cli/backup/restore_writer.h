@@ -4,8 +4,8 @@
  * waits for the one before: so neither a repeat nor an unknown outcome doubles an element or
  * changes their order. When a restore is done again a list is deleted first.
  *
- * Sorted sets are ZADD, streams Q.XRESTORE and expiring fields HSETEX, which may be repeated in any
- * order.
+ * Sorted sets are ZADD, streams Q.XRESTORE, large bitmaps Q.BITRESTORE and expiring fields HSETEX,
+ * which may be repeated in any order.
  *
  * Siblings, sets and hashes of leaderless keyspaces are Q.RESTORE, which is idempotent and has no
  * limits. A cluster before version 2 gets Q.REPLACE, SADD and HSET instead.

@@ -196,7 +196,7 @@ static int read_head(struct data_reader *reader, struct shard_table *table)
     struct reader r = reader_of(head);
     const bool is_shard = bytes_equal(read_bytes(&r, sizeof magic), bytes_of(magic, sizeof magic));
     table->format = read_u16(&r);
-    return is_shard && table->format >= RECORD_FORMAT_1 && table->format <= RECORD_FORMAT_3
+    return is_shard && table->format >= RECORD_FORMAT_1 && table->format <= RECORD_FORMAT_5
                ? Q_OK
                : Q_EPROTO;
 }

@@ -90,7 +90,7 @@ static bool write_all(struct exporting *exporting,
         rdb_write_uint(writer, RDB_OPCODE_FUNCTION, 1);
         rdb_write_string(writer, read_sized(&r));
     }
-    const struct value_sink sink = {writer, begin_key, check_output, output};
+    const struct value_sink sink = {writer, begin_key, check_output, output, NULL};
     if (!export_walk(exporting, server, &sink, select_database)) {
         return false;
     }

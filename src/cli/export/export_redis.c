@@ -42,6 +42,7 @@ struct target {
     struct buf payload;
     struct bytes key;
     uint64_t expires_ms;
+    bool is_in_pieces; /* It is a large bitmap, which SETRANGE writes. */
 };
 
 /* ---- connections ---- */
@@ -319,7 +320,7 @@ static bool fail_command(struct target *target, struct bytes command)
     char key[IMPORT_EXAMPLE_SIZE];
     char what[IMPORT_EXAMPLE_SIZE + 10] = "a function library";
     const struct bytes reply = last_reply(target);
-    if (bytes_equal_word(resp_word_of(command, 0), "RESTORE")) {
+    if (!bytes_equal_word(resp_word_of(command, 0), "FUNCTION")) {
         import_print_key(resp_word_of(command, 1), key);
         (void)snprintf(what, sizeof what, "key \"%s\"", key);
     }
@@ -429,6 +430,7 @@ static void begin_key(void *context, enum rdb_type type, struct bytes key, uint6
 {
     struct target *target = context;
     target->key = key;
+    target->is_in_pieces = false;
     target->slot_keys[slot_of_key(key)] += target->is_dry;
     target->expires_ms = expires_ms;
     target->missing[target->job] += !target->is_dry && expires_ms == 0 &&
@@ -439,9 +441,36 @@ static void begin_key(void *context, enum rdb_type type, struct bytes key, uint6
     rdb_write_uint(&target->writer, type, 1);
 }
 
+static int add_command(struct target *target, const struct bytes *words, size_t count)
+{
+    if (target->is_dry) {
+        return Q_OK;
+    }
+    resp_batch_add(&target->batch, words, count);
+    const bool is_full =
+        target->batch.count >= BATCH_COUNT || buf_size(&target->batch.bytes) >= BATCH_SIZE;
+    return !is_full || send_batch(target) ? Q_OK : Q_EIO;
+}
+
+static int put_piece(void *context, uint64_t offset, struct bytes bytes)
+{
+    struct target *target = context;
+    uint8_t text[20];
+    const struct bytes words[] = {bytes_of_text("SETRANGE"), target->key,
+                                  bytes_of(text, bytes_from_int64((int64_t)offset, text)), bytes};
+    target->is_in_pieces = true;
+    return add_command(target, words, 4);
+}
+
 static int end_key(void *context)
 {
     struct target *target = context;
+    uint8_t text[20];
+    const struct bytes time = bytes_of(text, bytes_from_int64((int64_t)target->expires_ms, text));
+    if (target->is_in_pieces) {
+        const struct bytes expire[] = {bytes_of_text("PEXPIREAT"), target->key, time};
+        return target->expires_ms != 0 ? add_command(target, expire, 3) : Q_OK;
+    }
     rdb_end_payload(&target->writer, (uint16_t)target->server.version);
     if (buf_size(&target->payload) > PAYLOAD_SIZE_MAX) {
         struct value_encoder *encoder = &target->exporting->encoder;
@@ -449,18 +478,9 @@ static int end_key(void *context)
                        "RESTORE takes at most 512 MiB; use `quorate export rdb`");
         return Q_ETOOBIG;
     }
-    if (target->is_dry) {
-        return Q_OK;
-    }
-    uint8_t time[20];
-    const struct bytes words[] = {
-        bytes_of_text("RESTORE"), target->key,
-        bytes_of(time, bytes_from_int64((int64_t)target->expires_ms, time)),
-        buf_bytes(&target->payload), bytes_of_text("ABSTTL")};
-    resp_batch_add(&target->batch, words, 5);
-    const bool is_full =
-        target->batch.count >= BATCH_COUNT || buf_size(&target->batch.bytes) >= BATCH_SIZE;
-    return !is_full || send_batch(target) ? Q_OK : Q_EIO;
+    const struct bytes words[] = {bytes_of_text("RESTORE"), target->key, time,
+                                  buf_bytes(&target->payload), bytes_of_text("ABSTTL")};
+    return add_command(target, words, 5);
 }
 
 static bool walk(struct target *target, bool is_dry)
@@ -470,7 +490,7 @@ static bool walk(struct target *target, bool is_dry)
                                          .context = target,
                                          .version = target->server.version,
                                          .has_short_backlen = target->server.has_short_backlen};
-    const struct value_sink sink = {&target->writer, begin_key, end_key, target};
+    const struct value_sink sink = {&target->writer, begin_key, end_key, target, put_piece};
     return export_walk(target->exporting, &target->server, &sink, select_database) &&
            send_batch(target);
 }

@@ -1,6 +1,7 @@
 #include "cli/export/value_encoder.h"
 
 #include "base/err.h"
+#include "base/min_max.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -96,6 +97,53 @@ static int write_merged(struct value_encoder *encoder)
                                                                       : refuse_spool(encoder);
 }
 
+/* ---- large bitmaps ---- */
+
+static const uint8_t ZEROS[4096];
+
+static void write_zeros_up_to(struct value_encoder *encoder, uint64_t end)
+{
+    for (uint64_t at = encoder->bitmap_done; at < end && encoder->sink.put_piece == NULL;
+         at += sizeof ZEROS) {
+        rdb_write_bytes(encoder->sink.writer, bytes_of(ZEROS, min_u64(end - at, sizeof ZEROS)));
+    }
+}
+
+static int begin_bitmap(struct value_encoder *encoder, uint64_t size)
+{
+    const struct value_sink *sink = &encoder->sink;
+    encoder->bitmap_size = size;
+    encoder->bitmap_done = 0;
+    if (sink->put_piece != NULL) {
+        return sink->put_piece(sink->context, size - 1, bytes_of(ZEROS, 1));
+    }
+    rdb_write_length(sink->writer, size);
+    return Q_OK;
+}
+
+static int take_bitmap_part(struct value_encoder *encoder, const struct record_part *part)
+{
+    const struct value_sink *sink = &encoder->sink;
+    int64_t number = 0;
+    const bool has_offset =
+        bytes_to_int64(part->name, &number) && (uint64_t)number <= BITMAP_SIZE_MAX;
+    const uint64_t offset = (uint64_t)number;
+    if (has_offset && encoder->bitmap_size == 0 && offset > 0 && part->value.size == 0) {
+        return begin_bitmap(encoder, offset);
+    }
+    if (!has_offset || part->value.size == 0 || offset < encoder->bitmap_done ||
+        offset + part->value.size > encoder->bitmap_size) {
+        return refuse(encoder, Q_ECORRUPT, "a piece of the bitmap is out of place");
+    }
+    write_zeros_up_to(encoder, offset);
+    encoder->bitmap_done = offset + part->value.size;
+    if (sink->put_piece != NULL) {
+        return sink->put_piece(sink->context, offset, part->value);
+    }
+    rdb_write_bytes(sink->writer, part->value);
+    return Q_OK;
+}
+
 /* ---- all keys ---- */
 
 static int begin_expiring_hash(struct value_encoder *encoder, const struct record *record)
@@ -132,7 +180,8 @@ static int begin_key(struct value_encoder *encoder, const struct record *record)
         stream_encoder_begin(&encoder->stream, encoder->sink.writer);
     } else if (kind == RECORD_EXPIRING_HASH) {
         return begin_expiring_hash(encoder, record);
-    } else if (kind == RECORD_STRING) {
+    } else if (kind == RECORD_STRING || kind == RECORD_BITMAP) {
+        encoder->bitmap_size = 0;
         begin_value(encoder, RDB_TYPE_STRING, record->expires_ms);
     } else if (part_has_name(kind)) {
         begin_value(encoder, kind == RECORD_HASH ? RDB_TYPE_HASH : RDB_TYPE_ZSET,
@@ -154,6 +203,8 @@ static int take_part(struct value_encoder *encoder, const struct record_part *pa
     } else if (kind == RECORD_EXPIRING_HASH) {
         const struct rdb_field field = {part->name, part->value, part->expires_ms};
         rdb_write_expiring_field(encoder->sink.writer, EARLIEST_MS, &field);
+    } else if (kind == RECORD_BITMAP) {
+        return take_bitmap_part(encoder, part);
     } else if (kind != RECORD_STREAM) {
         write_element(encoder->sink.writer, part);
     } else if (!stream_encoder_add(&encoder->stream, part->name, part->value)) {
@@ -187,6 +238,9 @@ static int end_key(struct value_encoder *encoder)
     if (encoder->is_expired || (is_merged(kind) && encoder->visible == 0)) {
         encoder->expired++;
         return Q_OK;
+    }
+    if (kind == RECORD_BITMAP) {
+        write_zeros_up_to(encoder, encoder->bitmap_size);
     }
     int err = is_merged(kind) ? write_merged(encoder) : Q_OK;
     err = kind == RECORD_STREAM ? write_stream(encoder) : err;

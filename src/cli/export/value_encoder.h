@@ -18,6 +18,9 @@ struct value_sink {
     /* After it. Q_OK, or an error that ends the export. */
     int (*end_key)(void *context);
     void *context;
+    /* May be NULL. Takes a large bitmap in pieces, in place of `writer`; bytes outside them are
+     * zero. The first piece is the last byte. Results as for `end_key`. */
+    int (*put_piece)(void *context, uint64_t offset, struct bytes bytes);
 };
 
 /* The caller sets the first three members and zeroes the rest. */
@@ -35,6 +38,8 @@ struct value_encoder {
     struct part_reader parts;
     bool is_expired;
     struct stream_encoder stream;
+    uint64_t bitmap_size; /* 0 until the first part of a large bitmap. */
+    uint64_t bitmap_done; /* Bytes of it that are written. */
     /* Of a leaderless key: the kind of its visible parts, or 0, and these. */
     enum record_kind visible;
     bool has_hidden_parts;

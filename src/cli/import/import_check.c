@@ -506,11 +506,55 @@ static int take_stream_element(struct import_check *check, const struct record *
     return result;
 }
 
+/* The bytes [from, end) of a bitmap must be `wanted`, or zeros if that is empty. */
+static void ask_range(struct import_check *check, uint64_t from, uint64_t end, struct bytes wanted)
+{
+    uint8_t rooms[2][20];
+    const struct bytes words[] = {bytes_of_text(wanted.size > 0 ? "GETRANGE" : "BITCOUNT"),
+                                  name_of(check, check->key_count - 1),
+                                  bytes_of(rooms[0], bytes_from_int64((int64_t)from, rooms[0])),
+                                  bytes_of(rooms[1], bytes_from_int64((int64_t)end - 1, rooms[1]))};
+    const size_t at = buf_size(&check->answers);
+    if (wanted.size > 0) {
+        ask_bulk(check, words, 4, wanted);
+    } else if (from < end) {
+        resp_command(&check->commands, words, 4);
+        buf_append_text(&check->answers, ":0\r\n");
+        add_question(check, at, 0);
+    }
+}
+
+/* For a bitmap, `count` and `asked` are in bytes. */
+static int take_bitmap_element(struct import_check *check, const struct record *record)
+{
+    check->has_field = !check->has_field;
+    if (check->has_field) {
+        return bytes_to_int64(record->value, &check->piece_offset) ? Q_OK : Q_EPROTO;
+    }
+    const uint64_t offset = (uint64_t)check->piece_offset;
+    if (record->value.size == 0) {
+        check->count = offset;
+        ask_number(check, "STRLEN", offset);
+    } else {
+        ask_range(check, check->asked, offset, bytes_of(NULL, 0));
+        check->asked = offset + record->value.size;
+        ask_range(check, offset, check->asked, record->value);
+    }
+    if (record->is_last) {
+        ask_range(check, check->asked, check->count, bytes_of(NULL, 0));
+        check->keys[check->key_count - 1].is_whole = true;
+    }
+    return ask_if_full(check);
+}
+
 int import_check_take(void *context, const struct record *record)
 {
     struct import_check *check = context;
     if (record->kind == RECORD_STRING) {
         return take_string(check, record);
+    }
+    if (record->kind == RECORD_ELEMENT && check->kind == RECORD_BITMAP) {
+        return take_bitmap_element(check, record);
     }
     if (record->kind == RECORD_ELEMENT) {
         return (check->kind == RECORD_STREAM ? take_stream_element : take_element)(check, record);

@@ -55,6 +55,7 @@ struct import_check {
     size_t part_count;
     uint64_t stream_size; /* Of a stream's pairs. */
     uint64_t digest;      /* Likewise. */
+    int64_t piece_offset; /* Of the next piece of a bitmap. */
     bool has_times;       /* Each field of the hash comes behind its expiry time, ... */
     int64_t field_ms;     /* ... this one; -1 = the next element is that time. */
     bool has_field; /* The next element is its value; in a sorted set, the member of that score. */

@@ -86,8 +86,7 @@ static void begin(struct recheck *recheck, struct import *import)
 static uint64_t digest_element(struct recheck *recheck, struct bytes element)
 {
     const uint64_t position = recheck->position++;
-    const bool has_pairs = recheck->kind == RECORD_HASH || recheck->kind == RECORD_ZSET ||
-                           recheck->kind == RECORD_STREAM;
+    const bool has_pairs = part_has_name(recheck->kind);
     if (!has_pairs) {
         return hash_bytes_seeded(element, recheck->kind == RECORD_LIST ? position : 0);
     }

@@ -26,6 +26,7 @@ struct assessment {
     uint64_t bytes;
     struct buf key; /* That is being read. */
     bool is_key_noted;
+    struct import_left bitmaps; /* Strings above VALUE_SIZE_MAX in the current database. */
     /* Of the current server. */
     int64_t redis_release;
     int64_t valkey_release;
@@ -101,8 +102,7 @@ static void assess_options(struct assessment *assessment, struct bytes commandst
         int64_t since;
         bool is_of_valkey;
     } NEWER[] = {
-        {"xadd", "KEEPREF, DELREF, ACKED, IDMP or IDMPAUTO", 80200, false},
-        {"xtrim", "KEEPREF, DELREF or ACKED", 80200, false},
+        {"xadd", "IDMP or IDMPAUTO", 80600, false},
         {"bitop", "DIFF, DIFF1, ANDOR or ONE", 80200, false},
         {"set", "IFDEQ or IFDNE", 80400, false},
         {"xreadgroup", "CLAIM", 80400, false},
@@ -292,6 +292,9 @@ static int take_record(void *context, const struct record *record)
         assessment->is_key_noted = false;
     }
     const struct bytes key = buf_bytes(&assessment->key);
+    if (record->kind == RECORD_BITMAP && assessment->bitmaps.count++ == 0) {
+        import_print_key(key, assessment->bitmaps.example);
+    }
     if (!assessment->is_key_noted &&
         (key.size > KEY_SIZE_MAX || record->value.size > VALUE_SIZE_MAX)) {
         const char *kind = key.size > KEY_SIZE_MAX ? "key name over 16 KiB" : "element over 16 MiB";
@@ -326,6 +329,13 @@ static int assess_keys(struct assessment *assessment, const struct cluster_clien
         add(assessment, BLOCKER, "keys", "database %u has %llu that cannot be stored: %s (%s%s)",
             source->keyspace, (unsigned long long)left->count, left->kind, left->example,
             left->count > 1 ? ", ..." : "");
+    }
+    if (assessment->bitmaps.count > 0) {
+        add(assessment, WARNING, "keys",
+            "database %u has %llu that only the bit commands can write: string over 16 MiB (%s%s)",
+            source->keyspace, (unsigned long long)assessment->bitmaps.count,
+            assessment->bitmaps.example, assessment->bitmaps.count > 1 ? ", ..." : "");
+        assessment->bitmaps.count = 0;
     }
     if (source->keyspace > DATABASE_AUTOMATIC_MAX) {
         add(assessment, WARNING, "keys",

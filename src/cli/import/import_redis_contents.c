@@ -1,5 +1,6 @@
 /* Contents of the keys of a page: small ones together, large collections in parts. */
 #include "base/err.h"
+#include "base/min_max.h"
 #include "cli/backup/part_reader.h"
 #include "cli/import/import_redis_private.h"
 #include "cli/import/import_stream.h"
@@ -14,6 +15,8 @@
 #define PART_COUNT_MAX 1000
 /* Where the source does not tell, elements are thought to be so large. */
 #define ELEMENT_SIZE 1024
+/* A large bitmap is passed on in pieces of the size of a stored chunk. */
+#define PIECE_SIZE ((size_t)4096)
 /* What HPEXPIRETIME says of a field that has expired or was removed meanwhile. */
 #define FIELD_IS_GONE (-2)
 
@@ -53,12 +56,18 @@ static size_t type_of(enum record_kind kind)
     return place;
 }
 
+/* In Quorate a sparse bitmap uses far less memory than its length. */
+static bool is_measured_by_usage(const struct redis *redis, const struct redis_key *key)
+{
+    return redis->has_usage && (key->kind != RECORD_STRING || redis->source.cluster_id[0] == '\0');
+}
+
 int redis_measure(struct redis *redis)
 {
     for (size_t i = 0; i < redis->count; i++) {
         const struct redis_key *key = &redis->keys[i];
         const struct bytes usage[] = {bytes_of_text("MEMORY"), bytes_of_text("USAGE"), key->key};
-        if (key->kind != 0 && redis->has_usage) {
+        if (key->kind != 0 && is_measured_by_usage(redis, key)) {
             resp_command(&redis->commands, usage, 3);
         } else if (key->kind != 0) {
             redis_add(redis, TYPES[type_of(key->kind)].count, key->key);
@@ -400,6 +409,51 @@ static int read_in_parts(struct redis *redis,
     return result == Q_OK ? end_elements(redis, sink) : result;
 }
 
+static struct bytes offset_text(uint64_t offset, uint8_t room[20])
+{
+    return bytes_of(room, bytes_from_int64((int64_t)offset, room));
+}
+
+static int take_piece(struct redis *redis,
+                      const struct import_sink *sink,
+                      const struct redis_key *bitmap,
+                      uint64_t offset,
+                      struct bytes piece)
+{
+    uint8_t room[20];
+    const int result = take_element(redis, sink, bitmap, 1, offset_text(offset, room));
+    return result == Q_OK ? take_element(redis, sink, bitmap, 1, piece) : result;
+}
+
+/* A string above VALUE_SIZE_MAX. Pieces of zeros are left out. */
+static int read_bitmap(struct redis *redis,
+                       const struct import_sink *sink,
+                       const struct redis_key *key,
+                       uint64_t size)
+{
+    const struct redis_key bitmap = {
+        .key = key->key, .kind = RECORD_BITMAP, .expires_ms = key->expires_ms};
+    int result = take_piece(redis, sink, &bitmap, size, bytes_of(NULL, 0));
+    bool is_there = true;
+    for (uint64_t from = 0; from < size && is_there && result == Q_OK; from += GROUP_SIZE) {
+        uint8_t rooms[2][20];
+        const struct bytes words[] = {bytes_of_text("GETRANGE"), key->key,
+                                      offset_text(from, rooms[0]),
+                                      offset_text(min_u64(from + GROUP_SIZE, size) - 1, rooms[1])};
+        result = ask_about(redis, words, 4, &is_there);
+        const struct bytes range =
+            result == Q_OK && is_there ? redis_reply(redis)->bytes : bytes_of(NULL, 0);
+        for (size_t at = 0; at < range.size && result == Q_OK; at += PIECE_SIZE) {
+            const struct bytes piece =
+                bytes_of(range.data + at, min_u64(range.size - at, PIECE_SIZE));
+            result =
+                bytes_are_zero(piece) ? Q_OK : take_piece(redis, sink, &bitmap, from + at, piece);
+        }
+        progress_tell(sink->progress, redis->source.part, redis->source.bytes);
+    }
+    return result == Q_OK ? end_elements(redis, sink) : result;
+}
+
 static int read_large(struct redis *redis,
                       const struct import_sink *sink,
                       const struct redis_key *key)
@@ -417,9 +471,12 @@ static int read_large(struct redis *redis,
     if (key->kind != RECORD_STRING) {
         return read_in_parts(redis, sink, key, count);
     }
-    if (count > VALUE_SIZE_MAX) {
-        import_source_leave(&redis->source, bytes_of_text("string over 16 MiB"), key->key);
+    if (count > BITMAP_SIZE_MAX) {
+        import_source_leave(&redis->source, bytes_of_text("string over 512 MiB"), key->key);
         return Q_OK;
+    }
+    if (count > VALUE_SIZE_MAX) {
+        return read_bitmap(redis, sink, key, count);
     }
     add_whole(redis, key);
     result = result == Q_OK ? redis_send(redis) : result;

@@ -35,6 +35,7 @@ int rdb_input_next(struct rdb_input *input, struct rdb_record *record)
                                              .room = scratch_lend,
                                              .room_context = &input->rooms,
                                              .visit = visit_item,
+                                             .split_above = VALUE_SIZE_MAX,
                                              .context = input};
     const int err = rdb_file_next(&input->file, record);
     input->is_in_key = (record->kind == RDB_RECORD_KEY || record->kind == RDB_RECORD_MODULE_KEY) &&
@@ -105,7 +106,7 @@ int rdb_input_explain(const struct rdb_input *input, int err, char error[RDB_ERR
     } else if (err == Q_EAGAIN) {
         rdb_input_describe(input, "the file is truncated", error);
     } else if (err == Q_ETOOBIG) {
-        rdb_input_describe(input, "a key may have 16 KiB, and a string or an element 16 MiB",
+        rdb_input_describe(input, "a key may have 16 KiB, a string 512 MiB, and an element 16 MiB",
                            error);
     } else {
         rdb_input_describe(input, err_text(err), error);

@@ -88,6 +88,13 @@ int rdb_parts_take(struct rdb_parts *parts,
     buf_clear(&parts->value);
     if (item->kind == RDB_ITEM_ELEMENT) {
         part.value = item->element;
+    } else if (item->kind == RDB_ITEM_PIECE) {
+        if (item->piece.bytes.size > 0 && bytes_are_zero(item->piece.bytes)) {
+            return Q_EAGAIN;
+        }
+        buf_append_format(&parts->name, "%llu", (unsigned long long)item->piece.offset);
+        part = (struct record_part){
+            .kind = RECORD_BITMAP, .name = buf_bytes(&parts->name), .value = item->piece.bytes};
     } else if (item->kind == RDB_ITEM_FIELD) {
         part.name = item->field.name;
         part.value = item->field.value;

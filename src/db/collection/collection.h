@@ -42,8 +42,9 @@ struct collection {
     uint64_t expires_ms;                    /* The key's own; 0 = never. May be changed. */
     struct field_times field_times;         /* Of a hash; `key_ms` is not used. */
     int err;
-    bool exists;      /* The key is stored. */
-    bool keeps_empty; /* Set by the type: the key stays when it has no entries. */
+    bool exists;        /* The key is stored. */
+    bool keeps_empty;   /* Set by the type: the key stays when it has no entries. */
+    bool always_spills; /* Likewise: also in a shard without a memory limit. */
 
     /* The rest is private. */
     bool replaces;

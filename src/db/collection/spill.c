@@ -21,7 +21,8 @@ static bool is_due(const struct collection *collection)
 {
     const uint64_t limit = collection->meter->shared_limit;
     const bool is_ordered = collection->load_count <= ORDERED_LOADS_MAX * collection->spill_count;
-    return collection->charged > meter_lower(SPILL_BYTES, limit / SPILL_PART) &&
+    return (limit != 0 || collection->always_spills) &&
+           collection->charged > meter_lower(SPILL_BYTES, limit / SPILL_PART) &&
            (is_ordered || meter_used(collection->machine) > limit / 4 * 3);
 }
 
@@ -103,7 +104,7 @@ void collection_recover_spill(struct machine *machine)
     const uint64_t id = machine->meta.layout.last_id + 1;
     uint8_t room[STORAGE_KEY_PAGE_SIZE];
     struct engine_value first;
-    if (machine->meta.layout.memory_limit != 0 &&
+    if (machine_has_trees(machine) &&
         engine_get(machine->engine, storage_key_page(room, machine->group, id, 1), &first) ==
             Q_OK) {
         engine_value_release(machine->engine, &first);

@@ -197,6 +197,10 @@ static int append_row(struct machine *machine,
 {
     const bool is_string = type_of(value->type) == &type_string;
     struct value_header header = {value->type, value->hlc, value->expires_ms, value->field_times};
+    if (detail == ROWS_WITH_STRINGS && value->type == VALUE_STRING_TREE &&
+        is_large_bitmap(chunks_stored_size(value->contents))) {
+        detail = ROWS_WHOLE; /* The coordinator fetches its pages if the reply can hold it. */
+    }
     if (detail != ROWS_WHOLE) {
         header.type = is_string ? VALUE_STRING : type_of(value->type)->tree_tag;
     }

@@ -167,7 +167,7 @@ int long_entry_pause(struct long_entry *run, size_t size)
 {
     const uint64_t limit = run->machine->meter.shared_limit;
     run->slice_bytes += size;
-    if (meter_used(run->machine) <= limit / SUSPENDED_PART &&
+    if ((limit == 0 || meter_used(run->machine) <= limit / SUSPENDED_PART) &&
         (run->slice_bytes > meter_lower(SLICE_BYTES, limit / SLICE_PART) ||
          run->is_stalled(run->context))) {
         Q_MARK(ENTRY_SUSPENDED);

@@ -340,7 +340,7 @@ Q_FLATTEN int machine_operate(struct machine *machine,
     machine->overlay.tag = (uint16_t)request->op;
     const size_t begun = notify_begin(machine);
     machine->met_key.is_known = false;
-    const int err = machine->meter.node != NULL ||
+    const int err = machine->meter.node != NULL || machine->meter.may_spill ||
                             (machine->meta.layout.memory_limit | machine->meter.caller_limit) != 0
                         ? meter_operate(machine, run_operation, request, reply)
                         : run_operation(machine, request, reply);
@@ -399,7 +399,7 @@ static int prepare(struct machine *machine, const struct request *request, bool 
     const bool pops = request != NULL && request->op == OP_SPOP && pending > POP_OPERATIONS_MAX &&
                       machine->meta.list_count > 0;
     const bool spills =
-        machine->meta.layout.memory_limit != 0 && request != NULL && meter_may_spill(request->op);
+        request != NULL && meter_may_spill(request->op, machine->meta.layout.memory_limit);
     if (forgets || cleans || pops || spills || (purges && machine->overlay_has_expiry)) {
         Q_MARK_IF(MACHINE_COMMIT_BETWEEN, forgets);
         Q_MARK_IF(MACHINE_COMMIT_TO_PURGE, purges);
@@ -497,10 +497,12 @@ Q_FLATTEN int machine_apply(struct machine *machine,
     }
     machine->is_applying = true;
     machine->meter.is_in_entry = true;
+    machine->meter.may_spill = meter_may_spill(request.op, machine->meta.layout.memory_limit);
     machine->meter.held = entry->payload.size;
     machine_fail(machine, apply_request(machine, &request, reply));
     machine->meter.held = 0;
     machine->meter.is_in_entry = false;
+    machine->meter.may_spill = false;
     machine->is_applying = false;
     if (machine->meta.layout.garbage_rows > 0 && machine->failure == Q_OK) {
         machine_fail(machine, garbage_sweep(machine, machine_step_limit(machine, SWEEP_PER_ENTRY)));

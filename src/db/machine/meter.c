@@ -194,18 +194,24 @@ bool meter_may_refuse(const struct request *request)
            op == OP_MOVE_TO;
 }
 
-bool meter_may_spill(enum op op)
+bool meter_command_may_spill(enum op op, uint64_t shard_limit)
 {
     static const enum command_id STORES[] = {
-        CMD_COPY,        CMD_SORT,           CMD_SDIFFSTORE,  CMD_SINTERSTORE,
-        CMD_SUNIONSTORE, CMD_ZDIFFSTORE,     CMD_ZINTERSTORE, CMD_ZUNIONSTORE,
-        CMD_ZRANGESTORE, CMD_GEOSEARCHSTORE, CMD_GEORADIUS,   CMD_GEORADIUSBYMEMBER};
-    for (size_t i = 0; op >= OP_FIRST_COMMAND && i < sizeof STORES / sizeof *STORES; i++) {
+        CMD_SORT,           CMD_SDIFFSTORE,  CMD_SINTERSTORE,      CMD_SUNIONSTORE,
+        CMD_ZDIFFSTORE,     CMD_ZINTERSTORE, CMD_ZUNIONSTORE,      CMD_ZRANGESTORE,
+        CMD_GEOSEARCHSTORE, CMD_GEORADIUS,   CMD_GEORADIUSBYMEMBER};
+    for (size_t i = 0; shard_limit != 0 && i < sizeof STORES / sizeof *STORES; i++) {
         if (command_rows[STORES[i]].op == op) {
             return true;
         }
     }
-    return false;
+    return op == command_rows[CMD_COPY].op || op == command_rows[CMD_BITOP].op;
+}
+
+/* BITOP spills from cluster version 5 on, when it carries a size limit. */
+static bool is_older_bitop(const struct request *request)
+{
+    return request->op == command_rows[CMD_BITOP].op && request->a == 0;
 }
 
 /* ---- running ---- */
@@ -255,13 +261,13 @@ static uint64_t begin(struct machine *machine, const struct request *request, st
     meter->limit = refusing;
     if (meter->is_in_entry) {
         /* A command that spills also fills the write-back cache, so its limit is not raised. */
-        const uint64_t allowed = meter_may_spill(request->op) ? logged : meter_entry_limit(logged);
+        const uint64_t allowed =
+            meter->may_spill && !is_older_bitop(request) ? logged : meter_entry_limit(logged);
         /* The leader has judged a script's effects, and may apply them without the commands. */
         refusing = request->op == OP_EFFECTS ? 0 : allowed;
         /* An entry with neither limit nor ceiling is still metered, which 0 would turn off. */
         meter->limit = meter_lower(meter_lower(refusing, node->ceiling), UINT64_MAX);
     }
-    meter->may_spill = meter->is_in_entry && logged != 0 && meter_may_spill(request->op);
     meter->check_above = room_of(node);
     meter->written_before = meter_written(&machine->overlay);
     meter->reply = reply;

@@ -54,6 +54,7 @@ struct meter {
     uint64_t held;                 /* By the caller of machine_operate, for the same request. */
     uint64_t caller_limit;         /* A further limit outside entries; 0 = none. */
     bool is_in_entry;
+    bool may_spill; /* That entry may (collection_spill), so it is metered even without a limit. */
 
     /* Results of the last command. */
     bool is_exceeded;
@@ -72,7 +73,6 @@ struct meter {
     size_t reply_start;
     uint64_t reply_copies;
     int engine_err;
-    bool may_spill;      /* See collection_spill. */
     uint64_t spilled_id; /* Of the collection whose pages went to the engine; 0 = none. */
     bool has_saved_spill;
 };
@@ -110,8 +110,14 @@ void meter_refuse(struct buf *reply, uint64_t limit);
 
 /* Whether it is a client's command or transaction. Other operations bound their own memory. */
 bool meter_may_refuse(const struct request *request);
-/* Whether it builds a collection from others. The engine must then hold all earlier entries. */
-bool meter_may_spill(enum op op);
+/* For meter_may_spill. */
+bool meter_command_may_spill(enum op op, uint64_t shard_limit);
+/* Whether it builds a collection from others, and may write that early in a shard with that limit.
+ * The engine must then hold all earlier entries. Without a limit, only large bitmaps spill. */
+static inline bool meter_may_spill(enum op op, uint64_t shard_limit)
+{
+    return op >= OP_FIRST_COMMAND && meter_command_may_spill(op, shard_limit);
+}
 /* Runs an operation under the meter. Q_OK, the engine's error, or Q_ENOMEM: the ceiling is passed,
  * or the enclosing command is to be undone. */
 int meter_operate(struct machine *machine,

@@ -51,6 +51,7 @@ struct evaluation_host {
     raft_term term;           /* Of the entry that a write becomes. */
     uint16_t cluster_version; /* A script cannot call commands that need a later one. */
     bool has_several_shards;
+    uint32_t bitmap_size_max;
     uint64_t value_size_max;
     uint64_t memory_max;   /* The lowest limit for a command among the replicas; 0 = none. */
     bool is_only_database; /* The cluster has no other keyspace. */

@@ -4,7 +4,7 @@
 #include "base/err.h"
 #include "db/parse.h"
 
-/* Redis refuses offsets from here on. Writes end earlier, at VALUE_SIZE_MAX. */
+/* Redis refuses offsets from here on. */
 #define BIT_OFFSET_END (INT64_C(1) << 32)
 #define SPAN_SIZE_MAX  9 /* Bytes that a field may touch. */
 
@@ -224,7 +224,7 @@ int bitmap_fields(struct machine *machine, const struct request *request, struct
         reply_error(reply, "ERR", "BITFIELD_RO only supports the GET subcommand");
         return Q_OK;
     }
-    if (!string_size_fits(machine, (written_end + 7) / 8, reply)) {
+    if (!bitmap_size_fits(machine, request, (written_end + 7) / 8, reply)) {
         return Q_OK;
     }
     return string_run(machine, request->args[0], run_clauses, &clauses, reply);

@@ -1,13 +1,11 @@
 /* Commands that treat a string as an array of bits. Bit 0 is the high bit of the first byte. */
 #include "base/err.h"
+#include "base/min_max.h"
 #include "db/parse.h"
 #include "db/types/bit_fields.h"
 #include "db/types/string_value.h"
 #include "db/types/work.h"
 
-/* What one BITOP may read of its sources in sum. */
-#define BITOP_BYTES_MAX       ((size_t)2 * 1024 * 1024 * 1024)
-#define BITOP_BYTES_VERSION_2 ((size_t)64 * 1024 * 1024)
 /* BITCOUNT and BITPOS read this much at a time. */
 #define WINDOW_SIZE ((size_t)64 * 1024)
 
@@ -55,7 +53,7 @@ int bitmap_set(struct machine *machine, const struct request *request, struct bu
         return Q_OK;
     }
     bit.value = value == 1;
-    if (!string_size_fits(machine, bit.offset / 8 + 1, reply)) {
+    if (!bitmap_size_fits(machine, request, bit.offset / 8 + 1, reply)) {
         return Q_OK;
     }
     return string_run(machine, request->args[0], set_bit, &bit, reply);
@@ -137,21 +135,45 @@ struct bit_search {
     int64_t first; /* -1 = none. */
 };
 
+/* The next bytes to search in [offset, end). The unstored parts of a large bitmap are skipped.
+ * Those of other strings are not, because the work that they count decides the results of old
+ * entries. */
+static int next_window(struct string *string,
+                       size_t offset,
+                       size_t end,
+                       struct string_piece *out_window)
+{
+    if (!is_large_bitmap(string->size)) {
+        out_window->offset = offset;
+        return string_view(string, offset, min_u64(end - offset, WINDOW_SIZE), &out_window->bytes);
+    }
+    const int err = string_next_piece(string, offset, out_window);
+    out_window->offset = min_u64(out_window->offset, end);
+    out_window->bytes = bytes_part(out_window->bytes, 0, end - out_window->offset);
+    return err;
+}
+
 static int search(struct string *string, struct bit_range range, struct bit_search *found)
 {
     const size_t end = (range.end + 7) / 8;
-    for (size_t offset = range.from / 8; offset < end; offset += WINDOW_SIZE) {
-        struct bytes window;
-        const int err = string_view(
-            string, offset, end - offset < WINDOW_SIZE ? end - offset : WINDOW_SIZE, &window);
+    for (size_t offset = range.from / 8; offset < end;) {
+        struct string_piece piece;
+        const int err = next_window(string, offset, end, &piece);
         if (err != Q_OK) {
             return err;
         }
+        if (piece.offset > offset && found->is_inverted) {
+            found->first = (int64_t)max_u64(range.from, offset * 8);
+            return Q_OK;
+        }
+        const struct bytes window = piece.bytes;
+        offset = piece.offset + window.size;
+        const struct bit_range inside = {range.from, min_u64(range.end, offset * 8)};
         work_add(string->machine, 0, window.size);
         for (size_t at = 0; at < window.size; at += 8) {
-            const size_t first = (offset + at) * 8;
+            const size_t first = (piece.offset + at) * 8;
             const uint64_t word = word_at(window, at);
-            const uint64_t hits = (found->is_inverted ? ~word : word) & word_mask(range, first);
+            const uint64_t hits = (found->is_inverted ? ~word : word) & word_mask(inside, first);
             if (hits != 0 && found->stops_at_one) {
                 found->first = (int64_t)first + __builtin_clzll(hits);
                 return Q_OK;
@@ -211,122 +233,4 @@ int bitmap_position(struct machine *machine, const struct request *request, stru
             ? parse_refuse(reply, "The bit argument must be 1 or 0.")
             : parse_range(request->args + 2, request->arg_count - 2, &query, reply);
     return is_good ? string_run(machine, request->args[0], find_bit, &query, reply) : Q_OK;
-}
-
-/* ---- BITOP ---- */
-
-enum bit_operator { BIT_AND, BIT_OR, BIT_XOR, BIT_NOT };
-
-struct combination {
-    struct buf result;
-    size_t shortest; /* Of the sources so far; SIZE_MAX before the first. */
-    size_t bytes_read;
-    enum bit_operator kind;
-    bool is_refused;
-};
-
-static bool parse_operator(const struct request *request, enum bit_operator *out, struct buf *error)
-{
-    static const char *const names[] = {"AND", "OR", "XOR", "NOT"};
-    for (enum bit_operator kind = BIT_AND; kind <= BIT_NOT; kind++) {
-        if (bytes_equal_word(request->args[0], names[kind])) {
-            *out = kind;
-            return kind != BIT_NOT || request->arg_count == 3 ||
-                   parse_refuse(error, "BITOP NOT must be called with a single source key.");
-        }
-    }
-    return parse_syntax_error(error);
-}
-
-static uint64_t operate(enum bit_operator kind, uint64_t result, uint64_t source)
-{
-    switch (kind) {
-    case BIT_AND: return result & source;
-    case BIT_OR: return result | source;
-    case BIT_XOR: return result ^ source;
-    case BIT_NOT: break;
-    }
-    return ~source;
-}
-
-static void combine(struct combination *all, struct bytes source)
-{
-    const enum bit_operator kind =
-        all->kind == BIT_AND && all->shortest == SIZE_MAX ? BIT_OR : all->kind;
-    all->shortest = source.size < all->shortest ? source.size : all->shortest;
-    if (source.size > buf_size(&all->result)) {
-        const size_t more = source.size - buf_size(&all->result);
-        memset(buf_reserve(&all->result, more), 0, more);
-        buf_added(&all->result, more);
-    }
-    uint8_t *result = all->result.data;
-    size_t at = 0;
-    for (; at + 8 <= source.size; at += 8) {
-        uint64_t words[2];
-        memcpy(&words[0], result + at, 8);
-        memcpy(&words[1], source.data + at, 8);
-        words[0] = operate(kind, words[0], words[1]);
-        memcpy(result + at, &words[0], 8);
-    }
-    for (; at < source.size; at++) {
-        result[at] = (uint8_t)operate(kind, result[at], source.data[at]);
-    }
-}
-
-static int add_source(struct machine *machine,
-                      struct bytes key,
-                      struct combination *all,
-                      struct buf *reply)
-{
-    struct string string;
-    int err = string_open(machine, key, &string);
-    all->bytes_read += string.size;
-    const size_t bytes_max = machine->follows_version_3 ? BITOP_BYTES_MAX : BITOP_BYTES_VERSION_2;
-    all->is_refused = err == Q_OK && (string.is_wrong_type || all->bytes_read > bytes_max);
-    if (all->is_refused && string.is_wrong_type) {
-        reply_wrong_type(reply);
-    } else if (all->is_refused) {
-        reply_error(reply, "TOOBIG", "the sources of BITOP exceed %zu MiB in sum", bytes_max >> 20);
-    } else if (err == Q_OK) {
-        struct bytes source = {0};
-        err = string_view(&string, 0, string.size, &source);
-        combine(all, source);
-        work_add(machine, 0, source.size);
-    }
-    string_close(&string);
-    return err;
-}
-
-static int store_result(struct machine *machine, struct bytes key, struct combination *all)
-{
-    const size_t size = buf_size(&all->result);
-    if (all->kind == BIT_AND && all->shortest < size) {
-        memset(all->result.data + all->shortest, 0, size - all->shortest);
-    }
-    int64_t removed = 0;
-    /* The result is one row, which flushes and compactions copy whole. The next read checks. */
-    (void)meter_take(machine, 4 * size);
-    const int err = key_delete_one(machine, key, &removed);
-    if (err == Q_OK && size > 0) {
-        string_write(machine, key, buf_bytes(&all->result), 0);
-    }
-    return err;
-}
-
-int bitmap_operate(struct machine *machine, const struct request *request, struct buf *reply)
-{
-    struct combination all = {.shortest = SIZE_MAX};
-    if (!parse_operator(request, &all.kind, reply)) {
-        return Q_OK;
-    }
-    int err = Q_OK;
-    for (size_t i = 2; i < request->arg_count && err == Q_OK && !all.is_refused; i++) {
-        err = add_source(machine, request->args[i], &all, reply);
-    }
-    if (err == Q_OK && !all.is_refused) {
-        err = store_result(machine, request->args[1], &all);
-        reply_integer(reply, (int64_t)buf_size(&all.result));
-    }
-    buf_deinit(&all.result);
-    return err;
 }

@@ -2,6 +2,7 @@
 #include "base/err.h"
 #include "db/collection/rows.h"
 #include "db/machine/trial.h"
+#include "db/types/chunks.h"
 #include "db/types/encodings.h"
 #include "db/types/fields.h"
 #include "db/types/list_store.h"
@@ -39,6 +40,7 @@ static int copy_collection(struct copy *copy, struct value *value)
     struct collection target;
     collection_open_value(&source, copy->work.machine, copy->from, tag, value);
     collection_open_new(&target, copy->work.machine, copy->to, tag);
+    target.always_spills = tag == VALUE_STRING_TREE && is_large_bitmap(chunks_size(&source));
     for (size_t i = 0; i < COLLECTION_TREES_MAX; i++) {
         copy_tree(copy, &source.trees[i], &target.trees[i]);
     }

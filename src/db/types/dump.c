@@ -1,9 +1,13 @@
 #include "db/types/dump.h"
 
+#include "db/types/chunks.h"
 #include "db/types/field_expiry.h"
 
 struct dump dump_begin(struct collection *collection, const struct type *type, uint64_t alive_ms)
 {
+    if (type == &type_string && is_large_bitmap(chunks_size(collection))) {
+        type = &type_large_bitmap;
+    }
     struct dump dump = {
         .kind = type->record, .collection = collection, .type = type, .alive_ms = alive_ms};
     uint64_t elements =

@@ -119,6 +119,9 @@ static int get_and_expire(struct string *string, const void *parsed, struct buf 
 {
     const struct request *request = parsed;
     struct machine *machine = string->machine;
+    if (!string_fits_reply(string, string->size, reply)) {
+        return Q_OK;
+    }
     const int err = reply_string(string, reply);
     if (err != Q_OK || !string->value.exists) {
         return err;
@@ -141,6 +144,9 @@ int string_get_expire(struct machine *machine, const struct request *request, st
 static int get_and_delete(struct string *string, const void *parsed, struct buf *reply)
 {
     (void)parsed;
+    if (!string_fits_reply(string, string->size, reply)) {
+        return Q_OK;
+    }
     const int err = reply_string(string, reply);
     return err == Q_OK && string->value.exists
                ? key_remove(string->machine, string->key, &string->value)

@@ -184,7 +184,7 @@ static int reply_scanned(const struct machine *machine,
     int err = Q_OK;
     if (header.type == VALUE_STRING) {
         reply_bulk(reply, contents);
-    } else if (header.type == VALUE_STRING_TREE) {
+    } else if (header.type == VALUE_STRING_TREE && !is_large_bitmap(chunks_stored_size(contents))) {
         struct buf whole = {0};
         err = chunks_read_stored(machine->engine, snapshot, machine->group, contents, &whole);
         reply_bulk(reply, buf_bytes(&whole));

@@ -232,7 +232,15 @@ int key_dump(struct machine *machine, const struct request *request, struct buf 
         return err;
     }
     const struct type *type = type_of(value.type);
+    const bool is_large =
+        value.type == VALUE_STRING_TREE && is_large_bitmap(chunks_stored_size(value.contents));
     value_release(machine, &value);
+    if (is_large) {
+        reply_error(reply, "TOOBIG",
+                    "a bitmap of more than 16 MiB cannot be dumped; "
+                    "use `quorate backup`, or read it in parts with GETRANGE");
+        return Q_OK;
+    }
     struct dumping dumping = {.writer = {.write = append, .context = &dumping},
                               .machine = machine,
                               .key = request->args[0],

@@ -141,6 +141,9 @@ static void read_key(struct sort *sort, struct bytes key, const struct bytes *fi
         return;
     }
     sort->err = (field != NULL ? hash_get_many : string_get)(machine, &get, &sort->found);
+    if (reply_is_error(buf_bytes(&sort->found), "TOOBIG") && field == NULL) {
+        sort->refusal = "a pattern of SORT names a bitmap that is too large to be read whole";
+    }
 }
 
 /* What a pattern gives for an element: a bulk, borrowed until the next call, or nil. */

@@ -75,7 +75,8 @@ static int increment_float(struct string *string, const void *parsed, struct buf
 {
     const struct request *request = parsed;
     struct bytes number = bytes_of_text("0");
-    const int err = string->value.exists ? string_view(string, 0, string->size, &number) : Q_OK;
+    const size_t size = is_large_bitmap(string->size) ? 0 : string->size; /* Neither is a number. */
+    const int err = string->value.exists ? string_view(string, 0, size, &number) : Q_OK;
     if (err != Q_OK) {
         return err;
     }

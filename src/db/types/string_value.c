@@ -3,13 +3,15 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/inline.h"
+#include "base/min_max.h"
 #include "base/os/heap.h"
 #include "db/collection/rows.h"
-#include "db/types/chunks.h"
 #include "db/types/work.h"
 
 /* With the small pages of tests and simulations, so that their short values reach the chunks. */
 #define STRING_FLAT_MAX_IN_TESTS 16
+/* A large reply is checked against the memory limit in steps of this size. */
+#define REPLY_STEP ((size_t)256 * 1024)
 
 int string_open(struct machine *machine, struct bytes key, struct string *out_string)
 {
@@ -87,26 +89,95 @@ int string_equals(struct string *string, struct bytes other, bool *out_is_equal)
     return err;
 }
 
+int string_next_piece(struct string *string, size_t offset, struct string_piece *out_piece)
+{
+    Q_CHECK(!string->is_edited);
+    *out_piece = (struct string_piece){.offset = string->size};
+    if (offset >= string->size) {
+        return Q_OK;
+    }
+    if (string->chunks == NULL) {
+        const size_t size = CHUNK_SIZE - offset % CHUNK_SIZE;
+        *out_piece = (struct string_piece){offset, bytes_part(flat_bytes(string), offset, size)};
+        return Q_OK;
+    }
+    struct collection *collection = &string->chunks->collection;
+    struct string_piece chunk;
+    for (uint64_t rank = chunks_rank_of(collection, offset);
+         collection->err == Q_OK && chunks_piece_at(collection, rank, &chunk); rank++) {
+        const size_t from = max_u64(offset, chunk.offset);
+        if (from < chunk.offset + chunk.bytes.size) {
+            *out_piece = (struct string_piece){
+                from, bytes_part(chunk.bytes, from - chunk.offset, CHUNK_SIZE)};
+            work_add(string->machine, WORK_LOOKUP, chunk.bytes.size);
+            break;
+        }
+    }
+    return collection->err;
+}
+
+Q_NOINLINE bool large_bitmap_fits_reply(const struct machine *machine,
+                                        size_t size,
+                                        struct buf *reply)
+{
+    const size_t limit = machine->is_applying ? WRITE_REPLY_SIZE_MAX : REPLY_SIZE_MAX;
+    if (size >= limit) {
+        reply_error(reply, "TOOBIG",
+                    "%zu bytes of a bitmap do not fit into a reply of %zu MiB; read it in parts "
+                    "with GETRANGE",
+                    size, limit >> 20);
+    }
+    return size < limit;
+}
+
+/* Reads straight into the reply, which saves a copy. */
+Q_NOINLINE static int reply_large_part(struct string *string,
+                                       size_t offset,
+                                       size_t size,
+                                       struct buf *reply)
+{
+    int err = Q_OK;
+    work_add(string->machine, 0, size);
+    reply_bulk_head(reply, size);
+    for (size_t done = 0; done < size && err == Q_OK; done += REPLY_STEP) {
+        chunks_read(string->chunks, offset + done, min_u64(size - done, REPLY_STEP), reply);
+        err = meter_fits(string->machine, 0) ? Q_OK : Q_ENOMEM;
+    }
+    /* A missing page does not end the loop, so that a trial run finds all of them at once. */
+    return err == Q_OK ? string->chunks->collection.err : err;
+}
+
+int reply_string_part(struct string *string, size_t offset, size_t size, struct buf *reply)
+{
+    if (is_large_bitmap(size)) {
+        return reply_large_part(string, offset, size, reply);
+    }
+    struct bytes part = {0};
+    const int err = string_view(string, offset, size, &part);
+    reply_bulk(reply, part);
+    return err;
+}
+
 int reply_string(struct string *string, struct buf *reply)
 {
     if (!string->value.exists || string->is_wrong_type) {
         reply_nil(reply);
         return Q_OK;
     }
-    struct bytes all = {0};
-    const int err = string_view(string, 0, string->size, &all);
-    reply_bulk(reply, all);
-    return err;
+    return reply_string_part(string, 0, string->size, reply);
 }
 
-static void split_into_chunks(struct string *string)
+void string_use_chunks(struct string *string)
 {
+    if (string->chunks != NULL) {
+        return;
+    }
     struct chunks *chunks = heap_alloc(sizeof *chunks);
     /* As if there were no key: saving it overwrites the row. */
     collection_open_value(&chunks->collection, string->machine, string->key, VALUE_STRING_TREE,
                           &(struct value){0});
     chunks->collection.expires_ms = string->value.expires_ms;
-    chunks_patch(chunks, 0, flat_bytes(string));
+    chunks_patch(chunks, 0, flat_bytes(string), string->size);
     string->chunks = chunks;
 }
 
@@ -136,12 +207,12 @@ int string_patch(struct string *string, size_t offset, struct bytes part)
     const struct machine *machine = string->machine;
     const size_t size = offset + part.size > string->size ? offset + part.size : string->size;
     const size_t flat_max = machine->purge_max > 0 ? STRING_FLAT_MAX_IN_TESTS : STRING_FLAT_MAX;
-    Q_CHECK(size <= VALUE_SIZE_MAX);
-    if (string->chunks == NULL && size > flat_max && machine_has_trees(machine)) {
-        split_into_chunks(string);
+    Q_CHECK(size <= BITMAP_SIZE_MAX);
+    if (size > flat_max && (machine_has_trees(machine) || is_large_bitmap(size))) {
+        string_use_chunks(string);
     }
     if (string->chunks != NULL) {
-        chunks_patch(string->chunks, offset, part);
+        chunks_patch(string->chunks, offset, part, size);
     } else {
         patch_flat(string, offset, part, size);
     }
@@ -229,4 +300,19 @@ bool string_size_fits(const struct machine *machine, uint64_t size, struct buf *
                     machine->follows_version_3 ? " (the largest value-size-max)" : "");
     }
     return size <= VALUE_SIZE_MAX;
+}
+
+bool bitmap_size_fits(const struct machine *machine,
+                      const struct request *request,
+                      uint64_t size,
+                      struct buf *reply)
+{
+    if (request->a == 0) {
+        return string_size_fits(machine, size, reply);
+    }
+    const size_t limit = min_u64((uint64_t)request->a, BITMAP_SIZE_MAX);
+    if (size > limit) {
+        reply_error(reply, "TOOBIG", "the value would exceed %zu bytes (bitmap-size-max)", limit);
+    }
+    return size <= limit;
 }

@@ -7,7 +7,7 @@
 #ifndef Q_DB_TYPES_STRING_VALUE_H
 #define Q_DB_TYPES_STRING_VALUE_H
 
-#include "db/machine/machine_private.h"
+#include "db/types/chunks.h"
 
 /* The longest string that stays in one row when it is edited. A dense HyperLogLog fits. */
 #define STRING_FLAT_MAX ((size_t)16 * 1024)
@@ -38,10 +38,26 @@ void string_close(struct string *string);
 int string_view(struct string *string, size_t offset, size_t size, struct bytes *out_part);
 /* A missing key equals nothing. */
 int string_equals(struct string *string, struct bytes other, bool *out_is_equal);
-/* Replies with all of it, or with nil for a missing key or another type. */
+/* The first stored bytes from `offset` on, up to the end of their chunk; all bytes in between are
+ * zero. If there are none, the piece is empty and at the string's end. It is borrowed until the
+ * next call. The string must have no edits. */
+int string_next_piece(struct string *string, size_t offset, struct string_piece *out_piece);
+
+/* For string_fits_reply. */
+bool large_bitmap_fits_reply(const struct machine *machine, size_t size, struct buf *reply);
+/* Whether one reply can hold `size` bytes of the string. False after replying TOOBIG. */
+static inline bool string_fits_reply(const struct string *string, size_t size, struct buf *reply)
+{
+    return !is_large_bitmap(size) || large_bitmap_fits_reply(string->machine, size, reply);
+}
+/* Replies with a part that is inside the string, and that string_fits_reply has accepted. */
+int reply_string_part(struct string *string, size_t offset, size_t size, struct buf *reply);
+/* Likewise with all of it, or with nil for a missing key or another type. */
 int reply_string(struct string *string, struct buf *reply);
 
-/* Overwrites bytes, padding with zeros up to `offset`. They end within VALUE_SIZE_MAX. */
+/* Makes later edits store the string in chunks, however short it is. */
+void string_use_chunks(struct string *string);
+/* Overwrites bytes, padding with zeros up to `offset`. They end within BITMAP_SIZE_MAX. */
 int string_patch(struct string *string, size_t offset, struct bytes part);
 /* Stores the edits, if there are any. The key keeps its expiry. */
 int string_save(struct string *string);
@@ -61,5 +77,10 @@ int string_run(struct machine *machine,
                struct buf *reply);
 /* False after replying TOOBIG. */
 bool string_size_fits(const struct machine *machine, uint64_t size, struct buf *reply);
+/* The same for a bit command. Its `a` is the limit, or 0 in a request before cluster version 5. */
+bool bitmap_size_fits(const struct machine *machine,
+                      const struct request *request,
+                      uint64_t size,
+                      struct buf *reply);
 
 #endif

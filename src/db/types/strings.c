@@ -85,7 +85,7 @@ void value_write_timed(struct machine *machine,
 static int get(struct string *string, const void *parsed, struct buf *reply)
 {
     (void)parsed;
-    return reply_string(string, reply);
+    return string_fits_reply(string, string->size, reply) ? reply_string(string, reply) : Q_OK;
 }
 
 Q_FLATTEN int string_get(struct machine *machine, const struct request *request, struct buf *reply)
@@ -157,6 +157,9 @@ static int set_over(struct string *old, const struct request *request, struct bu
     const bool returns_old = (request->flags & REQUEST_RETURN_OLD) != 0;
     if (old->is_wrong_type && (returns_old || (request->flags & REQUEST_IFEQ) != 0)) {
         reply_wrong_type(reply);
+        return Q_OK;
+    }
+    if (returns_old && !string_fits_reply(old, old->size, reply)) {
         return Q_OK;
     }
     bool writes = false;
@@ -240,10 +243,8 @@ static int get_range(struct string *string, const void *parsed, struct buf *repl
 {
     size_t offset = 0;
     const size_t size = range_size(string->size, parsed, &offset);
-    struct bytes part = {0};
-    const int err = string_view(string, offset, size, &part);
-    reply_bulk(reply, part);
-    return err;
+    return string_fits_reply(string, size, reply) ? reply_string_part(string, offset, size, reply)
+                                                  : Q_OK;
 }
 
 int string_range(struct machine *machine, const struct request *request, struct buf *reply)
@@ -251,16 +252,32 @@ int string_range(struct machine *machine, const struct request *request, struct 
     return string_run(machine, request->args[0], get_range, request, reply);
 }
 
+/* Whether the reply of MGET, which begins at `head`, has room for a large bitmap. If not, TOOBIG
+ * replaces it. */
+Q_NOINLINE static bool has_room_for(const struct string *bitmap, size_t head, struct buf *reply)
+{
+    struct buf error = {0};
+    const bool fits = string_fits_reply(bitmap, bitmap->size, &error);
+    if (!fits) {
+        buf_chop_to(reply, head);
+        buf_append(reply, buf_bytes(&error));
+    }
+    buf_deinit(&error);
+    return fits;
+}
+
 int string_get_many(struct machine *machine, const struct request *request, struct buf *reply)
 {
+    const size_t head = buf_size(reply);
     reply_array(reply, request->arg_count);
     const size_t start = buf_size(reply);
     for (size_t i = 0; i < request->arg_count; i++) {
         struct string string;
         int err = string_open(machine, request->args[i], &string);
-        err = err == Q_OK ? reply_string(&string, reply) : err;
+        const bool fits = !is_large_bitmap(string.size) || has_room_for(&string, head, reply);
+        err = err == Q_OK && fits ? reply_string(&string, reply) : err;
         string_close(&string);
-        if (err != Q_OK) {
+        if (err != Q_OK || !fits) {
             return err;
         }
         if (buf_size(reply) - start > REPLY_SIZE_MAX) {

@@ -27,6 +27,9 @@ const struct type *type_named(struct bytes name)
 
 const struct type *type_of_record(enum record_kind kind)
 {
+    if (kind == RECORD_BITMAP) {
+        return &type_large_bitmap;
+    }
     /* Sets of leaderless keyspaces have their own records, and the same commands. */
     const enum record_kind wanted = kind == RECORD_SET ? RECORD_FIELDS : kind;
     size_t i = 0;

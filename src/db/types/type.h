@@ -59,6 +59,8 @@ extern const struct type type_hash;
 extern const struct type type_set;
 extern const struct type type_zset;
 extern const struct type type_stream;
+/* Describes only the backup record of a string above VALUE_SIZE_MAX. It is not in `types`. */
+extern const struct type type_large_bitmap;
 
 /* All types, and NULL behind them. */
 extern const struct type *const types[];

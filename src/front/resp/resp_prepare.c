@@ -107,6 +107,7 @@ static bool find_scope(struct call *call, struct call_scope *out_scope)
         .has_newer_replies =
             session->listener->mode != LISTENER_CLUSTER && node_has_version(ctx, CLUSTER_VERSION_3),
         .lacks_version_4 = !node_has_version(ctx, CLUSTER_VERSION_4),
+        .lacks_version_5 = !node_has_version(ctx, CLUSTER_VERSION_5),
         .crosses_shards = keyspace_crosses_shards(ctx, call->keyspace)};
     return true;
 }
@@ -156,6 +157,8 @@ static bool parse_arguments(struct call *call, const struct call_scope *scope)
         .value_size_max = scope->value_size_max,
         .has_newer_replies = scope->has_newer_replies,
         .lacks_version_4 = scope->lacks_version_4,
+        .lacks_version_5 = scope->lacks_version_5,
+        .bitmap_size_max = session->front->bitmap_size_max,
         .may_cross_shards = scope->crosses_shards && (command->flags & COMMAND_FAST) == 0,
         .may_read_any_key = !session->front->checks_access || may_read_any_key(call)};
     if (!command_parse(&parse)) {

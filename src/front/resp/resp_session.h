@@ -171,6 +171,7 @@ struct call_scope {
     bool may_redirect;
     bool has_newer_replies; /* As in struct parse. */
     bool lacks_version_4;   /* Likewise. */
+    bool lacks_version_5;   /* Likewise. */
     bool crosses_shards;
 };
 

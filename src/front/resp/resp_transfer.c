@@ -170,8 +170,9 @@ static void after_read(struct transfer *transfer, struct reader *r, struct buf *
     if (payload.kind == REPLY_NIL) {
         resp_print_integer(out, 0);
     } else if (payload.kind != REPLY_BULK || payload.bytes.size > PAYLOAD_SIZE_MAX) {
-        resp_print_error_format(
-            out, "TOOBIG", "a key of 32 MiB or more cannot change its database; nothing was done");
+        resp_print_error_format(out, "TOOBIG",
+                                "a key of 32 MiB or more, or a bitmap above 16 MiB, cannot change "
+                                "its database; nothing was done");
     } else {
         buf_clear(&transfer->payload);
         buf_append(&transfer->payload, payload.bytes);

@@ -50,6 +50,7 @@ struct node_options {
     size_t snapshot_chunk_size;  /* Bytes of rows in a compressed chunk; 0 = the usual. */
     uint64_t background_rate;    /* Bytes a second of each snapshot, and of checksums; 0 = any. */
     uint64_t value_size_max;
+    uint32_t bitmap_size_max; /* 0 = VALUE_SIZE_MAX. */
     uint64_t log_keep_bytes;
     /* The log on disk for absent members may reach this size or that of the data, whichever is
      * larger (node/raft/retention.h); 0 = none is retained for them. */

@@ -88,8 +88,9 @@ static bool serve_reads_before(struct replica *replica,
 
 static bool may_be_long(const struct replica *replica, const struct raft_entry *entry)
 {
-    return replica->machine.meta.layout.memory_limit != 0 && entry->kind == RAFT_ENTRY_COMMAND &&
-           meter_may_spill(request_peek_op(entry->payload));
+    return entry->kind == RAFT_ENTRY_COMMAND &&
+           meter_may_spill(request_peek_op(entry->payload),
+                           replica->machine.meta.layout.memory_limit);
 }
 
 static bool engine_is_stalled(void *context)

@@ -290,6 +290,7 @@ static struct evaluation_host host_in(struct script_context *asking,
                                    .context = asking,
                                    .cluster_version = node_cluster_version(ctx),
                                    .has_several_shards = true,
+                                   .bitmap_size_max = ctx->options.bitmap_size_max,
                                    .value_size_max = ctx->options.value_size_max};
     if (keyspace != NULL && view_placement(&ctx->view, keyspace->id) != NULL) {
         asking->keyspace = keyspace->id;

@@ -317,6 +317,7 @@ static void read_numbers(const struct options *options, struct node_options *nod
     node->shard_count = (uint32_t)options_number(options, "shards");
     node->replication = (uint32_t)options_number(options, "replication");
     node->value_size_max = options_number(options, "value-size-max");
+    node->bitmap_size_max = (uint32_t)options_number(options, "bitmap-size-max");
     node->scripts_off = !options_switch(options, "scripts");
     node->script_time_ms = (uint32_t)options_number(options, "script-time-ms");
     node->script_memory_max = (size_t)options_number(options, "script-memory-max");

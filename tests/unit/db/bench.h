@@ -14,9 +14,11 @@ struct bench {
     struct machine machine;
     struct buf reply;
     raft_index index;
-    uint64_t ms;            /* Leader's wall clock; shard time is bound to it. */
-    bool follows_version_3; /* All requests do. */
-    bool follows_version_4; /* All requests do. */
+    uint64_t ms;              /* Leader's wall clock; shard time is bound to it. */
+    bool follows_version_3;   /* All requests do. */
+    bool follows_version_4;   /* All requests do. */
+    bool lacks_version_5;     /* For parsing command lines. */
+    uint32_t bitmap_size_max; /* Likewise. */
 };
 
 static inline void bench_open(struct bench *bench)

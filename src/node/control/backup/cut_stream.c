@@ -361,7 +361,8 @@ static int next_key(struct cut_stream *stream, struct buf *out, struct budget *b
     if (value_has_elements(header.type)) {
         return begin_elements(stream, header.type, &record, &contents, out);
     }
-    if (header.type == VALUE_STRING_TREE) {
+    if (header.type == VALUE_STRING_TREE &&
+        !is_large_bitmap(chunks_stored_size(bytes_of(contents.at, reader_left(&contents))))) {
         return begin_chunked(stream, &record, &contents, out, budget);
     }
     if (value_is_tree(header.type)) {
