@@ -115,6 +115,8 @@ bool command_parse(struct parse *parse)
         request->a = parse->has_newer_replies;
     } else if (writes_bitmap(command->id)) {
         request->a = parse->lacks_version_5 ? 0 : parse->bitmap_size_max;
+    } else if (parse->lacks_version_5 && !parse_trim_before_version_5(parse)) {
+        return false;
     }
     return (command->id != CMD_COPY || parse_copy(parse)) &&
            ((command->id != CMD_SORT && command->id != CMD_SORT_RO) || parse_sort(parse)) &&

@@ -103,6 +103,7 @@ xclaim @stream g c 0 %-1*7000 FORCE JUSTID; xreadgroup GROUP g c STREAMS @stream
 xautoclaim @stream g d 0 0 COUNT 10000; xpending @stream g - + @all; xinfo consumers @stream g
 xinfo groups @stream; xinfo stream @stream FULL COUNT 0; xgroup create @to g 0 MKSTREAM
 xgroup createconsumer @stream g e; xgroup delconsumer @stream g d; xgroup setid @stream g 0
+xdelex @stream ACKED IDS 7000 %-1*7000; !xackdel @stream g DELREF IDS 7000 %-1*7000
 xack @stream g %-1*7000; xsetid @stream @later; xgroup destroy @stream g; xdel @stream %-1*7000
 !xtrim @stream MAXLEN 1; q.xrestore @to x,@value*4
 

@@ -316,10 +316,10 @@ def newer_options():
                      "HSETEX h FIELDS 2 f 1 g 2 EX 900 FNX", "HEXPIRE h 999 FIELDS 1 f XX"):
             source.ok(*line.split())
         importer.catch_up(source)
-        importer.says("a client sends", 4)
+        importer.says("a client sends", 3)
         expect_same(database(source.port), database(cluster.resp(1)))
         importer.verify()
-        contains(importer.run("--check"), "xtrim is not supported with KEEPREF, DELREF or ACKED")
+        contains(importer.run("--check"), "xadd is not supported with IDMP or IDMPAUTO")
 
 
 @case("an atomic slot migration loads a new snapshot", long_only=True)

@@ -43,6 +43,19 @@ def wait_for_shards():
     wait_until(lambda: all(map(is_served, NODES)), 60, "every node serves the keyspace")
 
 
+def expect_gated(node, is_refused):
+    """Commands, options and limits of cluster version 5, sent alone and from a script."""
+    script = "EVAL", "return redis.call(unpack(ARGV))", 1, "{new}"
+    for line, error in (("XDELEX {new}s IDS 1 1", "version 5"),
+                        ("XTRIM {new}s MAXLEN 0 ACKED", "version 5"),
+                        ("SETBIT {new}b 4294967295 1", "TOOBIG")):
+        for prefix in (), script:
+            def is_as_expected():
+                reply = resp(cluster.resp(node), *prefix, *line.split())
+                return error in str(reply) if is_refused else isinstance(reply, (int, list))
+            wait_until(is_as_expected, 60, line)
+
+
 @case("upgrading from 0.4.0, a rollback and finalizing lose nothing, in the cluster or its archive")
 def rolling_upgrade():
     start_released_cluster()
@@ -69,6 +82,7 @@ def rolling_upgrade():
         for node in (1, 3, 4):
             replace(load, node, cluster.start)
         wait_announced(cluster, 2, [NEWEST] * 4)
+        expect_gated(2, is_refused=True)
         before = restorable_point(archiver, load)
         archiver.restore(before[0], "--verify-only")
 
@@ -79,6 +93,7 @@ def rolling_upgrade():
         wait_finalized(cluster, NODES)
         load.wait_served()
         load.check_new_commands(3)
+        expect_gated(2, is_refused=False)
         after = restorable_point(archiver, load)
     for node in NODES:
         load.check(node)

@@ -59,12 +59,47 @@ bool stream_model_take_id(struct stream_model *stream, struct bytes reply)
            (entry->ms > before.ms || (entry->ms == before.ms && entry->sequence > before.sequence));
 }
 
+enum policy { POLICY_NONE, POLICY_KEEPREF, POLICY_DELREF, POLICY_ACKED };
+
+static const char *const POLICY_WORDS[] = {"", " KEEPREF", " DELREF", " ACKED"};
+
+static enum policy draw_policy(const struct value_model *model, struct prng *prng)
+{
+    return model->has_version_5 ? (enum policy)prng_between(prng, POLICY_NONE, POLICY_ACKED)
+                                : POLICY_NONE;
+}
+
+/* Deletes an entry if the policy allows it. Returns what XDELEX replies for it. */
+static int delete_by(struct stream_model *stream, uint32_t at, enum policy policy)
+{
+    struct model_entry *entry = &stream->entries[at];
+    if (policy == POLICY_ACKED && (at >= stream->read || entry->owner != 0)) {
+        return 2;
+    }
+    const bool was_deleted = entry->is_deleted;
+    entry->is_deleted = true;
+    entry->owner = policy == POLICY_DELREF ? 0 : entry->owner;
+    return was_deleted ? -1 : 1;
+}
+
 static void delete_entry(struct value_model *model, struct prng *prng, struct model_step *step)
 {
-    struct model_entry *entry = &model->stream.entries[prng_below(prng, model->stream.count)];
-    buf_append_format(&step->command, "XDEL %s " ID, model->key, entry->ms, entry->sequence);
-    model_expect(step, "%d", !entry->is_deleted);
-    entry->is_deleted = true;
+    const uint32_t at = (uint32_t)prng_below(prng, model->stream.count);
+    struct model_entry *entry = &model->stream.entries[at];
+    const enum policy policy = draw_policy(model, prng);
+    if (policy == POLICY_NONE) {
+        buf_append_format(&step->command, "XDEL %s", model->key);
+        model_expect(step, "%d", delete_by(&model->stream, at, policy) == 1);
+    } else if (prng_chance(prng, 1, 2)) {
+        buf_append_format(&step->command, "XDELEX %s%s IDS 1", model->key, POLICY_WORDS[policy]);
+        model_expect(step, "%d", delete_by(&model->stream, at, policy));
+    } else {
+        buf_append_format(&step->command, "XACKDEL %s g%s IDS 1", model->key, POLICY_WORDS[policy]);
+        model_expect(step, "%d", entry->owner != 0 ? 1 : -1);
+        entry->is_deleted |= entry->owner != 0;
+        entry->owner = 0;
+    }
+    buf_append_format(&step->command, " " ID, entry->ms, entry->sequence);
 }
 
 static void trim_entries(struct value_model *model, struct prng *prng, struct model_step *step)
@@ -72,12 +107,14 @@ static void trim_entries(struct value_model *model, struct prng *prng, struct mo
     struct stream_model *stream = &model->stream;
     const uint32_t length = length_of(stream);
     const uint32_t count = (uint32_t)prng_below(prng, length / 3 + 1);
-    buf_append_format(&step->command, "XTRIM %s MAXLEN %u", model->key, length - count);
-    model_expect(step, "%u", count);
-    for (uint32_t i = 0, left = count; left > 0; i++) {
-        left -= !stream->entries[i].is_deleted;
-        stream->entries[i].is_deleted = true;
+    const enum policy policy = draw_policy(model, prng);
+    buf_append_format(&step->command, "XTRIM %s MAXLEN %u%s", model->key, length - count,
+                      POLICY_WORDS[policy]);
+    uint32_t removed = 0;
+    for (uint32_t i = 0; i < stream->count && removed < count; i++) {
+        removed += !stream->entries[i].is_deleted && delete_by(stream, i, policy) == 1;
     }
+    model_expect(step, "%u", removed);
 }
 
 void stream_model_read_all(const struct value_model *model, struct model_step *step)
@@ -108,6 +145,7 @@ static void deliver_new(struct value_model *model, struct prng *prng, struct mod
             model_expect(step, "%s", model->key);
         }
         stream->entries[stream->delivered].owner = consumer;
+        stream->read = stream->delivered + 1;
         expect_entry(stream, stream->delivered, step);
     }
     if (found == 0) {

@@ -98,13 +98,12 @@ static int repeat(struct replay *replay)
 
 /* ---- options that a replay can do without ---- */
 
-enum newer_form { FORM_REFERENCES, FORM_IDEMPOTENCE, FORM_DIGEST, FORM_ORDER };
+enum newer_form { FORM_IDEMPOTENCE, FORM_DIGEST, FORM_ORDER };
 
 /* The copy is right, but the client that sent the command would fail after the cut-over. */
 static void warn_once(const struct replay *replay, enum newer_form form)
 {
-    static const char *const TEXTS[] = {[FORM_REFERENCES] = "XADD or XTRIM with KEEPREF",
-                                        [FORM_IDEMPOTENCE] = "XADD with IDMP or IDMPAUTO",
+    static const char *const TEXTS[] = {[FORM_IDEMPOTENCE] = "XADD with IDMP or IDMPAUTO",
                                         [FORM_DIGEST] = "SET with IFDEQ or IFDNE",
                                         [FORM_ORDER] = "options after the FIELDS of a hash"};
     if ((replay->follower->warned_forms & 1U << form) == 0) {
@@ -121,8 +120,7 @@ static void warn_once(const struct replay *replay, enum newer_form form)
 static size_t needless_stream_words(const struct replay *replay, size_t at)
 {
     if (word_is(replay, at, "KEEPREF")) {
-        warn_once(replay, FORM_REFERENCES);
-        return 1;
+        return 1; /* It is the default, and a cluster before version 5 refuses it. */
     }
     if (word_is(replay, at, "IDMP") || word_is(replay, at, "IDMPAUTO")) {
         warn_once(replay, FORM_IDEMPOTENCE);
@@ -139,7 +137,8 @@ static int repeat_stream_write(struct replay *replay)
             drop_words(replay, at, needless);
         } else if (word_is(replay, at, "MAXLEN") || word_is(replay, at, "MINID")) {
             at += word_is(replay, at + 1, "=") ? 3 : 2;
-        } else if (word_is(replay, at, "NOMKSTREAM")) {
+        } else if (word_is(replay, at, "NOMKSTREAM") || word_is(replay, at, "DELREF") ||
+                   word_is(replay, at, "ACKED")) {
             at++;
         } else {
             break;

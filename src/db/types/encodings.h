@@ -37,6 +37,8 @@ bool parse_setex(struct parse *parse);
 bool parse_copy(struct parse *parse);
 bool parse_sort(struct parse *parse);
 
+/* Refuses XADD and XTRIM with KEEPREF, DELREF or ACKED, and accepts any other command. */
+bool parse_trim_before_version_5(struct parse *parse);
 /* Appends the error and returns false. */
 bool parse_wrong_arity(struct parse *parse);
 

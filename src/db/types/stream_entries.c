@@ -1,9 +1,9 @@
-/* Commands on the entries of a stream: XADD, XTRIM, XDEL, XSETID, XLEN, XRANGE and XREVRANGE. */
+/* Commands on the entries of a stream: XADD, XTRIM, XSETID, XLEN, XRANGE and XREVRANGE. */
 #include "base/err.h"
 #include "db/machine/machine_private.h"
 #include "db/machine/notify.h"
-#include "db/parse.h"
-#include "db/types/stream.h"
+#include "db/types/encodings.h"
+#include "db/types/stream_delete.h"
 
 #define TRIM_LIMIT_DEFAULT 10000 /* With "~". */
 
@@ -16,6 +16,7 @@ struct trim {
     int64_t length_max;
     int64_t limit; /* 0 = none. */
     enum trim_by by;
+    enum delete_policy policy;
     bool is_approximate;
     bool has_limit;
 };
@@ -50,15 +51,18 @@ static bool parse_trim(const struct request *request,
                        struct buf *error)
 {
     bool is_good = true;
-    while (is_good && *at + 1 < request->arg_count) {
+    while (is_good && *at < request->arg_count) {
         const struct bytes word = request->args[*at];
-        if (bytes_equal_word(word, "MAXLEN") || bytes_equal_word(word, "MINID")) {
+        const bool has_value = *at + 1 < request->arg_count;
+        if (has_value && (bytes_equal_word(word, "MAXLEN") || bytes_equal_word(word, "MINID"))) {
             is_good = parse_threshold(request, at, trim, error);
-        } else if (bytes_equal_word(word, "LIMIT")) {
+        } else if (has_value && bytes_equal_word(word, "LIMIT")) {
             is_good = parse_integer(request->args[*at + 1], &trim->limit, error) &&
                       (trim->limit >= 0 || parse_refuse(error, "The LIMIT argument must be >= 0."));
             trim->has_limit = true;
             *at += 2;
+        } else if (delete_policy_take(word, &trim->policy)) {
+            (*at)++;
         } else {
             break;
         }
@@ -92,18 +96,40 @@ static uint64_t block_entries(struct stream *stream)
 
 /* Rounds down to whole blocks, which are counted from the first entry ever added. A stream that is
  * trimmed on every XADD then has its first pages rewritten once for each block. */
-static uint64_t whole_blocks(struct stream *stream, const struct trim *trim, uint64_t excess)
+static uint64_t whole_blocks(struct stream *stream, uint64_t count)
 {
-    const uint64_t limit = trim->has_limit ? (uint64_t)trim->limit : TRIM_LIMIT_DEFAULT;
-    const uint64_t count = limit > 0 && limit < excess ? limit : excess;
     const uint64_t length = stream_length(stream);
     const uint64_t gone = (uint64_t)stream->state.entries_added - length;
     const uint64_t spare = (gone + count) % block_entries(stream);
     return count == length ? count : count > spare ? count - spare : 0;
 }
 
+/* Removes as many of the `excess` entries as the limit and the policy allow. Returns how many. */
+static uint64_t remove_excess(struct stream *stream,
+                              const struct trim *trim,
+                              uint64_t excess,
+                              struct work *work)
+{
+    const uint64_t limit = trim->has_limit ? (uint64_t)trim->limit : TRIM_LIMIT_DEFAULT;
+    uint64_t count = trim->is_approximate && limit > 0 && limit < excess ? limit : excess;
+    if (trim->policy == DELETE_ACKED) {
+        /* MAXLEN removes newer entries in place of those that must stay. */
+        const uint64_t candidates = trim->by == TRIM_BY_ID ? excess : stream_length(stream);
+        return stream_remove_acknowledged(stream, candidates, count, work);
+    }
+    if (trim->policy == DELETE_DELREF) {
+        stream_unreference_oldest(stream, count, work);
+    } else if (trim->is_approximate) {
+        count = whole_blocks(stream, count);
+    }
+    if (count > 0) {
+        tree_remove_range(&stream->collection.trees[STREAM_ENTRIES], 0, count);
+    }
+    return count;
+}
+
 /* Returns how many entries it removed. */
-static uint64_t trim_entries(struct stream *stream, const struct trim *trim)
+static uint64_t trim_entries(struct stream *stream, const struct trim *trim, struct work *work)
 {
     uint64_t count = 0;
     if (trim->by == TRIM_BY_ID) {
@@ -112,9 +138,8 @@ static uint64_t trim_entries(struct stream *stream, const struct trim *trim)
     } else if (trim->by == TRIM_BY_LENGTH && stream_length(stream) > (uint64_t)trim->length_max) {
         count = stream_length(stream) - (uint64_t)trim->length_max;
     }
-    count = trim->is_approximate && count > 0 ? whole_blocks(stream, trim, count) : count;
+    count = count > 0 ? remove_excess(stream, trim, count, work) : 0;
     if (count > 0) {
-        tree_remove_range(&stream->collection.trees[STREAM_ENTRIES], 0, count);
         notify_event(stream->machine, "xtrim", stream->key);
         stream->is_changed = true;
     }
@@ -132,7 +157,11 @@ int stream_trim(struct machine *machine, const struct request *request, struct b
     }
     struct stream stream;
     if (stream_open(&stream, machine, request->args[0], reply)) {
-        reply_integer(reply, (int64_t)trim_entries(&stream, &trim));
+        struct work work = {.machine = machine};
+        const uint64_t count = trim_entries(&stream, &trim, &work);
+        if (stream_work_fits(&stream, &work, buf_size(reply), reply)) {
+            reply_integer(reply, (int64_t)count);
+        }
     }
     return stream_close(&stream);
 }
@@ -177,20 +206,28 @@ static bool check_fields(const struct addition *addition, struct buf *error)
     return size <= STREAM_ENTRY_SIZE_MAX;
 }
 
+/* Moves *at over the options of XADD. */
+static bool parse_options(const struct request *request,
+                          size_t *at,
+                          struct addition *addition,
+                          struct buf *error)
+{
+    for (; parse_trim(request, at, &addition->trim, error); (*at)++) {
+        if (*at == request->arg_count || !bytes_equal_word(request->args[*at], "NOMKSTREAM")) {
+            return true;
+        }
+        addition->needs_stream = true;
+    }
+    return false;
+}
+
 static bool parse_addition(const struct request *request,
                            struct addition *addition,
                            struct buf *error)
 {
     size_t at = 1;
-    for (;;) {
-        if (!parse_trim(request, &at, &addition->trim, error)) {
-            return false;
-        }
-        if (at == request->arg_count || !bytes_equal_word(request->args[at], "NOMKSTREAM")) {
-            break;
-        }
-        addition->needs_stream = true;
-        at++;
+    if (!parse_options(request, &at, addition, error)) {
+        return false;
     }
     if (at < request->arg_count && !parse_new_id(request->args[at++], addition, error)) {
         return false;
@@ -244,8 +281,11 @@ static void add_entry(struct stream *stream, const struct addition *addition, st
     stream->state.last_id = entry.id;
     stream->state.entries_added += stream->state.entries_added < INT64_MAX ? 1 : 0;
     notify_event(stream->machine, "xadd", stream->key);
-    (void)trim_entries(stream, &addition->trim);
-    reply_stream_id(reply, entry.id);
+    struct work work = {.machine = stream->machine};
+    (void)trim_entries(stream, &addition->trim, &work);
+    if (stream_work_fits(stream, &work, buf_size(reply), reply)) {
+        reply_stream_id(reply, entry.id);
+    }
 }
 
 int stream_add(struct machine *machine, const struct request *request, struct buf *reply)
@@ -261,30 +301,23 @@ int stream_add(struct machine *machine, const struct request *request, struct bu
     return stream_close(&stream);
 }
 
-/* ---- XDEL, XSETID ---- */
-
-int stream_delete(struct machine *machine, const struct request *request, struct buf *reply)
+bool parse_trim_before_version_5(struct parse *parse)
 {
-    stream_id id = 0;
-    for (size_t i = 1; i < request->arg_count; i++) {
-        if (!parse_stream_id(request->args[i], &id, reply)) {
-            return Q_OK;
-        }
+    if (parse->command->id != CMD_XADD && parse->command->id != CMD_XTRIM) {
+        return true;
     }
-    struct stream stream;
-    if (stream_open(&stream, machine, request->args[0], reply)) {
-        stream_id *max_id = &stream.state.max_deleted_id;
-        int64_t count = 0;
-        for (size_t i = 1; i < request->arg_count; i++) {
-            if (stream_id_from_text(request->args[i], &id) && stream_entry_remove(&stream, id)) {
-                *max_id = id > *max_id ? id : *max_id;
-                count++;
-            }
-        }
-        reply_integer(reply, count);
-    }
-    return stream_close(&stream);
+    /* The options of XTRIM are a subset of those of XADD. */
+    struct addition addition = {0};
+    struct buf error = {0};
+    size_t at = 1;
+    (void)parse_options(parse->request, &at, &addition, &error); /* The command reports errors. */
+    buf_deinit(&error);
+    return addition.trim.policy == DELETE_DEFAULT ||
+           parse_refuse(parse->error, "KEEPREF, DELREF or ACKED needs cluster version 5: run "
+                                      "`quorate upgrade finalize` first");
 }
+
+/* ---- XSETID ---- */
 
 /* entries_added stays negative, and max_deleted_id 0, unless they are given. */
 static bool parse_state(const struct request *request,

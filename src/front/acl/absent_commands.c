@@ -11,7 +11,7 @@ static const char patterns[] =
     "clusterscan commandlog commandlog|?* debug debug|?* digest failover host: hotkeys hotkeys|?* "
     "increx migrate pfdebug pfselftest post psync replconf restore-asking shutdown stralgo "
     "sync trimslots vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem "
-    "vsetattr vsim xackdel xcfgset xdelex xidmprecord xnack "
+    "vsetattr vsim xcfgset xidmprecord xnack "
     "?*|help client|capa client|import-source "
     "cluster|addslots cluster|addslotsrange cluster|bumpepoch cluster|cancelslotmigrations "
     "cluster|count-failure-reports cluster|delslots cluster|delslotsrange cluster|failover "

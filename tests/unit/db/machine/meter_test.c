@@ -22,7 +22,8 @@ static const char *const LINES[] = {
     "XREADGROUP GROUP g c STREAMS stream >", "XAUTOCLAIM stream g d 0 0", "XTRIM stream MAXLEN 3",
     "XCLAIM stream g d 0 1-1 90-1 FORCE", "XGROUP DELCONSUMER stream g c", "XACK stream g 1-1",
     "XDEL stream 5-1", "SETBIT bits 900000 1", "BITOP NOT to bits", "RENAME hash to",
-    "DEL zset to"};
+    "XTRIM stream MAXLEN 3 DELREF", "XTRIM stream MAXLEN 3 ACKED", "BITOP OR bits bits none",
+    "XACKDEL stream g ACKED IDS 2 1-1 30-1", "XDELEX stream DELREF IDS 2 1-1 90-1", "DEL zset to"};
 static const char *const READS[] = {
     "LRANGE list 0 -1", "HGETALL hash", "SMEMBERS set", "SRANDMEMBER set -300", "SUNION set odd",
     "ZRANGE zset 0 -1", "ZINTERCARD 2 zset odd LIMIT 500", "ZUNION 2 zset set", "ZSCAN zset 0",
@@ -58,7 +59,8 @@ static void open_limited(struct bench *b, const struct bench *origin, int64_t li
     *b = (struct bench){.engine = memory_engine_branch(origin->engine),
                         .index = origin->index,
                         .ms = origin->ms,
-                        .follows_version_3 = true};
+                        .follows_version_3 = true,
+                        .bitmap_size_max = BITMAP_SIZE_MAX};
     REQUIRE(machine_init(&b->machine, b->engine, 1) == Q_OK);
     b->machine.purge_max = 2;
     (void)write_one(b, (struct request){.op = OP_MEMORY_LIMIT, .a = limit});
