@@ -445,6 +445,22 @@ Q_NOINLINE static void stamp_messages(struct machine *machine,
     }
 }
 
+static void apply_as_entry(struct machine *machine,
+                           const struct request *request,
+                           size_t entry_size,
+                           struct buf *reply)
+{
+    machine->is_applying = true;
+    machine->meter.is_in_entry = true;
+    machine->meter.may_spill = meter_may_spill(request->op, machine->meta.layout.memory_limit);
+    machine->meter.held = entry_size;
+    machine_fail(machine, apply_request(machine, request, reply));
+    machine->meter.held = 0;
+    machine->meter.is_in_entry = false;
+    machine->meter.may_spill = false;
+    machine->is_applying = false;
+}
+
 Q_FLATTEN int machine_apply(struct machine *machine,
                             raft_index index,
                             const struct raft_entry *entry,
@@ -495,15 +511,7 @@ Q_FLATTEN int machine_apply(struct machine *machine,
     if (request.token.size > 0) {
         past_keep(machine, request.token);
     }
-    machine->is_applying = true;
-    machine->meter.is_in_entry = true;
-    machine->meter.may_spill = meter_may_spill(request.op, machine->meta.layout.memory_limit);
-    machine->meter.held = entry->payload.size;
-    machine_fail(machine, apply_request(machine, &request, reply));
-    machine->meter.held = 0;
-    machine->meter.is_in_entry = false;
-    machine->meter.may_spill = false;
-    machine->is_applying = false;
+    apply_as_entry(machine, &request, entry->payload.size, reply);
     if (machine->meta.layout.garbage_rows > 0 && machine->failure == Q_OK) {
         machine_fail(machine, garbage_sweep(machine, machine_step_limit(machine, SWEEP_PER_ENTRY)));
     }
