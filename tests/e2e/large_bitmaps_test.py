@@ -170,6 +170,22 @@ def slices():
         equal(send(cluster.resp(1), "BITCOUNT b"), [FEWER_BITS - 2])
 
 
+@case("one command writes to a limited number of chunks, however many fields it has")
+def chunks_of_one_command():
+    def set_all(offsets):
+        return client.command("BITFIELD", "b", *(word for at in offsets
+                                                 for word in ("SET", "u1", at, 1)))
+    chunks = range(0, 32769 * 4096, 4096)
+    with new_cluster("--shards", 1, *PATIENT) as cluster, Resp(cluster.resp(1), LIMIT_S) as client:
+        contains(str(set_all(8 * at for at in chunks)), "32768 chunks")
+        pieces = [word for at in chunks for word in (at, "x")]
+        contains(str(client.command("Q.BITRESTORE", "b", *pieces)), "32768 chunks")
+        equal(set_all(range(ALL_BITS - 40000, ALL_BITS)), [0] * 40000)
+        equal(client.ok("BITCOUNT", "b"), 40000)
+        if LONG:
+            equal(set_all(8 * at for at in chunks[1:]), [0] * 32768)
+
+
 @case("a node with a budget of 128 MiB inverts, combines, copies and backs up 512 MiB",
       long_only=True)
 def dense():

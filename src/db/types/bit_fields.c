@@ -2,6 +2,7 @@
 #include "db/types/bit_fields.h"
 
 #include "base/err.h"
+#include "base/os/heap.h"
 #include "db/parse.h"
 
 /* Redis refuses offsets from here on. */
@@ -206,6 +207,24 @@ static int run_clauses(struct string *string, const void *parsed, struct buf *re
     return err;
 }
 
+/* The number of different chunks that the clauses write to. They and their offsets are valid. */
+static size_t written_chunk_count(const struct request *request, struct buf *error)
+{
+    bool *is_written = heap_alloc(BITMAP_SIZE_MAX / CHUNK_SIZE * sizeof *is_written);
+    struct clause clause = {0};
+    size_t count = 0;
+    for (size_t at = 1; at < request->arg_count && parse_clause(request, &at, &clause, error);) {
+        const size_t last = (clause.offset + clause.width - 1) / 8 / CHUNK_SIZE;
+        for (size_t i = clause.offset / 8 / CHUNK_SIZE; clause.action > ACTION_GET && i <= last;
+             i++) {
+            count += !is_written[i];
+            is_written[i] = true;
+        }
+    }
+    heap_free(is_written);
+    return count;
+}
+
 int bitmap_fields(struct machine *machine, const struct request *request, struct buf *reply)
 {
     struct clauses clauses = {.request = request};
@@ -225,6 +244,11 @@ int bitmap_fields(struct machine *machine, const struct request *request, struct
         return Q_OK;
     }
     if (!bitmap_size_fits(machine, request, (written_end + 7) / 8, reply)) {
+        return Q_OK;
+    }
+    /* A field touches at most two chunks. */
+    if (2 * clauses.reply_count > COMMAND_CHUNKS_MAX &&
+        !bitmap_edits_fit(written_chunk_count(request, reply), reply)) {
         return Q_OK;
     }
     return string_run(machine, request->args[0], run_clauses, &clauses, reply);

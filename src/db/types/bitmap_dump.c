@@ -60,6 +60,7 @@ int bitmap_restore(struct machine *machine, const struct request *request, struc
         reply_error(reply, "ERR", "wrong number of arguments for 'q.bitrestore' command");
         return Q_OK;
     }
+    size_t chunk_count = 0;
     for (size_t at = 1; at < request->arg_count; at += 2) {
         int64_t offset = 0;
         if (!parse_count(request->args[at], "offset is out of range", &offset, reply) ||
@@ -67,6 +68,11 @@ int bitmap_restore(struct machine *machine, const struct request *request, struc
                               reply)) {
             return Q_OK;
         }
+        const size_t span = (size_t)offset % CHUNK_SIZE + request->args[at + 1].size;
+        chunk_count += (span + CHUNK_SIZE - 1) / CHUNK_SIZE;
+    }
+    if (!bitmap_edits_fit(chunk_count, reply)) {
+        return Q_OK;
     }
     return string_run(machine, request->args[0], restore_pieces, request, reply);
 }

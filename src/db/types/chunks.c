@@ -189,6 +189,7 @@ void chunks_patch(struct chunks *chunks, size_t offset, struct bytes part, size_
     }
     if (edit_count(chunks) > EDITS_MAX) {
         put_edits(chunks, size);
+        chunks->collection.machine->meter.scratch -= edit_count(chunks) * CHUNK_SIZE;
         drop_edits(chunks);
     }
 }

@@ -316,3 +316,12 @@ bool bitmap_size_fits(const struct machine *machine,
     }
     return size <= limit;
 }
+
+bool bitmap_edits_fit(size_t chunk_count, struct buf *reply)
+{
+    if (chunk_count > COMMAND_CHUNKS_MAX) {
+        reply_error(reply, "TOOBIG", "one command may write to %zu chunks of 4 KiB; split it",
+                    COMMAND_CHUNKS_MAX);
+    }
+    return chunk_count <= COMMAND_CHUNKS_MAX;
+}

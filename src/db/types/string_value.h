@@ -10,7 +10,8 @@
 #include "db/types/chunks.h"
 
 /* The longest string that stays in one row when it is edited. A dense HyperLogLog fits. */
-#define STRING_FLAT_MAX ((size_t)16 * 1024)
+#define STRING_FLAT_MAX    ((size_t)16 * 1024)
+#define COMMAND_CHUNKS_MAX (TRANSACTION_WRITES_MAX / CHUNK_SIZE)
 
 struct string {
     struct machine *machine;
@@ -82,5 +83,7 @@ bool bitmap_size_fits(const struct machine *machine,
                       const struct request *request,
                       uint64_t size,
                       struct buf *reply);
+/* Whether one command may edit so many chunks, which it holds in memory. False after TOOBIG. */
+bool bitmap_edits_fit(size_t chunk_count, struct buf *reply);
 
 #endif
