@@ -135,8 +135,9 @@ static void learn_keyspace(struct quorate *db,
         return;
     }
     if (count == 0) {
-        answer_connection_failed(
-            db, scout, "it is not part of a cluster yet, or this is its stand-alone port");
+        answer_connection_failed(db, scout,
+                                 "it is not part of a cluster yet, or this is its stand-alone port "
+                                 "or its Redis Cluster port");
         return;
     }
     const uint64_t now_ms = clock_monotonic_ms();

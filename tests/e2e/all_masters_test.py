@@ -159,6 +159,15 @@ def own_slots():
     contains(out, f"{len(KEYS)} keys in 3 masters")
 
 
+@case("the quorate commands see all keys through one master")
+def tools():
+    cluster = shared()
+    elsewhere = cluster.masters()[1].ok("RANDOMKEY").decode()
+    url = f"redis://127.0.0.1:{cluster.port(1)}"
+    equal(sorted(run([harness.QUORATE, "scan", "key:", "--url", url])[1].encode().split()), KEYS)
+    equal(run([harness.QUORATE, "get", elsewhere, "--url", url])[1].strip(), "1")
+
+
 @case("transactions and scripts see the same keys, and their own writes")
 def atomic():
     masters = shared().masters()

@@ -22,6 +22,7 @@ static void print_address(struct call *call, node_id id)
 
 void answer_q_identity(struct call *call)
 {
+    call->resp->is_tool = true;
     struct node_status *status = heap_alloc(sizeof *status);
     node_status(call->resp->session->front->node, status);
     size_t other_count = 0;

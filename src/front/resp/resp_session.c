@@ -47,6 +47,7 @@ void resp_session_reset(struct resp_session *resp)
     resp->skip_next = false;
     resp->skip_this = false;
     resp->knows_cluster = false;
+    resp->is_tool = false;
     resp->reads_here = false;
     resp->keyspace = KEYSPACE_NONE;
     resp->keyspace_number = 0;

@@ -89,6 +89,7 @@ struct resp_session {
     bool has_unconfirmed;  /* Some node had not acknowledged its last message in time. */
     bool has_unnumbered;   /* Its last script or transaction began before cluster version 4. */
     bool knows_cluster;    /* Sent a command that only cluster-aware clients send. */
+    bool is_tool;          /* Sent Q.IDENTITY, and expects any node to answer for all keys. */
     bool reads_here;       /* READONLY. */
     keyspace_id keyspace;  /* By SELECT; KEYSPACE_NONE before the first: that of number 0. */
     uint16_t keyspace_number;

@@ -246,6 +246,9 @@ static struct topology *find_cached(struct front *front,
 
 static struct topology *cached_of(const struct resp_session *resp)
 {
+    if (resp->is_tool) {
+        return NULL;
+    }
     return find_cached(resp->session->front, resp->session->listener, resp->keyspace);
 }
 

@@ -17,8 +17,8 @@ struct topology;
  * former slots: the client may have scanned their new master already, or not know it yet. */
 #define TOPOLOGY_FORMER_SLOTS_MS 60000
 
-/* The connection's topology, valid until the node's next event. NULL on other listeners, and while
- * the selected keyspace is unknown. */
+/* The connection's topology, valid until the node's next event. NULL on other listeners, for
+ * Quorate's own tools, and while the selected keyspace is unknown. */
 struct topology *topology_of(const struct resp_session *resp);
 
 /* The master of the run of slots at `place` (node_shard_view_at). */
