@@ -138,7 +138,7 @@ export function Group(
                 )}
                 <Button
                   kind={step ? undefined : "primary"}
-                  disabled={!hasRecord}
+                  disabled={!step && !hasRecord}
                   onClick={step ? () => setSteps([]) : replay}
                 >
                   {step ? "Back to live" : "Replay"}

@@ -33,11 +33,14 @@ export function Player({
     setWantsPlay(false);
     seek(to);
   };
-  const incident = steps.findLastIndex((step, i) => i <= at && step.beginsIncident);
+  const incidentOf = (index: number) =>
+    steps.findLastIndex((step, i) => i <= index && step.beginsIncident);
+  const incident = incidentOf(at);
   const elapsed = `+${duration(((steps[at]?.atUs ?? 0) - (steps[incident]?.atUs ?? 0)) / 1000)}`;
   const toggle = () => {
     setWantsPlay(!isPlaying);
-    if (at === last) seek(incident);
+    // An incident that begins at the last step has nothing to play.
+    if (at === last) seek(incidentOf(Math.max(last - 1, 0)));
   };
   return (
     <>

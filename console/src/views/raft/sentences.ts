@@ -69,7 +69,9 @@ function voted({ outcome, state }: Change, message: TraceMessage, peer: string):
     "has-leader":
       state.role === "leader"
         ? "it is the leader itself"
-        : `it believes that its leader, ${nodeName(state.leader ?? 0)}, is alive`,
+        : state.leader === null
+          ? "a leader may still be alive"
+          : `it believes that its leader, ${nodeName(state.leader)}, is alive`,
     "already-voted": `it has already voted for ${nodeName(state.voted_for ?? 0)}`,
     "log-behind": `that log ends at entry ${message.prev_index} of term ${message.prev_term}, behind its own`,
     overloaded: "it has too many replies to send",
