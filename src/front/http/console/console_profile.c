@@ -2,8 +2,6 @@
 
 #include "front/http/http_answer.h"
 #include "node/control/health/availability.h"
-#include "node/control/health/reachability.h"
-#include "node/control/health/replica_health.h"
 #include "node/router/keyspaces.h"
 
 #include <stdio.h>
@@ -22,26 +20,11 @@ static json_t *make_node(const struct front *front, const struct cluster_node *n
                      address);
 }
 
-/* Counts the running replicas of a leaderless shard that have its keys. */
-static size_t count_serving(const struct control *control, const struct cluster_shard *shard)
-{
-    size_t count = 0;
-    for (size_t i = 0; i < shard->replicas.count; i++) {
-        const node_id id = shard->replicas.nodes[i];
-        const enum replica_state state = node_replica_health(control, shard, id).state;
-        count += (node_is_up(control, id) || node_is_cut_off(control, id)) &&
-                 state != REPLICA_WAITING && state != REPLICA_TRANSFER;
-    }
-    return count;
-}
-
 static json_t *make_shard(const struct front *front, const struct cluster_shard *shard)
 {
     const struct cluster_map *map = node_map(front->node->ctx);
-    const struct control *control = front->node->control;
     const bool is_leaderless = cluster_shard_is_leaderless(map, shard);
-    const size_t serving =
-        is_leaderless ? count_serving(control, shard) : shard_replicas_running(control, shard);
+    const size_t serving = shard_replicas_serving(front->node->control, shard);
     const size_t needed = shard_replicas_needed(map, shard);
     const char *service = serving >= needed              ? "full"
                           : is_leaderless && serving > 0 ? "partial"

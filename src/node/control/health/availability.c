@@ -2,6 +2,7 @@
 
 #include "node/context/facts.h"
 #include "node/control/health/reachability.h"
+#include "node/control/health/replica_health.h"
 #include "node/control/state.h"
 #include "node/router/router.h"
 
@@ -18,12 +19,30 @@ size_t shard_replicas_needed(const struct cluster_map *map, const struct cluster
     return level == CLUSTER_LEVEL_QUORUM ? majority : 1;
 }
 
+static bool is_running(const struct control *control, node_id id)
+{
+    return node_is_up(control, id) || node_is_cut_off(control, id);
+}
+
 size_t shard_replicas_running(const struct control *control, const struct cluster_shard *shard)
 {
     size_t count = 0;
     for (size_t i = 0; i < shard->replicas.count; i++) {
+        count += is_running(control, shard->replicas.nodes[i]);
+    }
+    return count;
+}
+
+size_t shard_replicas_serving(const struct control *control, const struct cluster_shard *shard)
+{
+    if (!cluster_shard_is_leaderless(node_map(control->ctx), shard)) {
+        return shard_replicas_running(control, shard);
+    }
+    size_t count = 0;
+    for (size_t i = 0; i < shard->replicas.count; i++) {
         const node_id id = shard->replicas.nodes[i];
-        count += node_is_up(control, id) || node_is_cut_off(control, id);
+        const enum replica_state state = node_replica_health(control, shard, id).state;
+        count += is_running(control, id) && state != REPLICA_WAITING && state != REPLICA_TRANSFER;
     }
     return count;
 }

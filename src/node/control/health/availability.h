@@ -13,6 +13,8 @@
  * group, the cluster map's included. */
 size_t shard_replicas_needed(const struct cluster_map *map, const struct cluster_shard *shard);
 size_t shard_replicas_running(const struct control *control, const struct cluster_shard *shard);
+/* Counts the running replicas, except leaderless ones that report that they cannot serve yet. */
+size_t shard_replicas_serving(const struct control *control, const struct cluster_shard *shard);
 /* As many run as shard_replicas_needed says. */
 bool shard_is_available(const struct control *control, const struct cluster_shard *shard);
 /* Shards of the keyspace that are not available. */
