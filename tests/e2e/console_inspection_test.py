@@ -76,6 +76,10 @@ def bounded():
     equal(get(f"{TRACE}?cursor={events[-3]['at_us']}")["events"][:2], events[-2:])
     get(f"{TRACE}?cursor=x", wanted=400)
     expect(not get("/v1/cluster/shards/0/trace")["recording"])
+    lab("/record/999")
+    for _ in range(3):  # A node reads the lab's choice at the end of a turn.
+        expect(events[-1] in get(TRACE)["events"], "an unknown group discards no record")
+    lab("/record/1")
 
 
 @case("a node that missed a write is refused a vote, and the record says that its log is behind",

@@ -1,6 +1,7 @@
 #include "node/raft/trace.h"
 
 #include "base/os/heap.h"
+#include "node/context/facts.h"
 #include "node/raft/private.h"
 
 /* ---- the record ---- */
@@ -129,7 +130,11 @@ static const char *outcome_of(struct raft_trace *trace,
 
 void raft_trace_select(struct groups *groups, group_id group, uint64_t (*now_us)(void))
 {
-    if (raft_trace_of(groups, group) != NULL) {
+    const struct cluster_map *map = node_map(groups->ctx);
+    const struct cluster_shard *shard = map != NULL ? cluster_map_shard(map, group) : NULL;
+    const bool is_raft_group = shard != NULL && !cluster_shard_is_leaderless(map, shard);
+    /* The first record may begin before its group exists, so that it has the first election. */
+    if (groups->trace != NULL && (groups->trace->group == group || !is_raft_group)) {
         return;
     }
     heap_free(groups->trace);

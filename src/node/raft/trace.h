@@ -66,7 +66,8 @@ struct raft_trace {
     struct trace_entry entries[TRACE_ENTRIES_MAX];
 };
 
-/* Records `group` from now on, and discards the record of any other. */
+/* Records `group` from now on, and discards the record of any other. An existing record is kept
+ * while the map has no such Raft group. */
 void raft_trace_select(struct groups *groups, group_id group, uint64_t (*now_us)(void));
 /* Returns NULL unless the group is recorded. Borrowed until the node's next turn. */
 const struct raft_trace *raft_trace_of(const struct groups *groups, group_id group);
