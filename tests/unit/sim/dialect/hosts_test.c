@@ -31,6 +31,7 @@ static void clear_differences(struct node_options *options)
     options->log_retain_min = 0;
     options->wal_segment_size = 0;
     options->value_size_max = 0;
+    options->bitmap_size_max = 0;
     options->script_time_ms = 0;
     options->script_memory_max = 0;
     options->policy = NULL; /* The ward sets it. */
