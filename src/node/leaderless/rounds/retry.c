@@ -521,16 +521,17 @@ void retry_turn(struct leaderless_shards *shards)
         return;
     }
     shards->retry_at_ms = UINT64_MAX;
-    /* A reply's callback may add or cancel requests, so the list is rotated up to a marker. */
-    struct list marker;
-    list_append(&shards->retries, &marker);
-    while (shards->retries.next != &marker) {
+    size_t left = 0;
+    for (const struct list *at = shards->retries.next; at != &shards->retries; at = at->next) {
+        left++;
+    }
+    /* A reply's callback may add or cancel requests, so the list is rotated instead of walked. */
+    for (; left > 0 && !list_is_empty(&shards->retries); left--) {
         struct list *link = shards->retries.next;
         list_remove(link);
         list_append(&shards->retries, link);
         advance(LIST_ITEM(link, struct retry_state, link));
     }
-    list_remove(&marker);
 }
 
 uint64_t retry_deadline(const struct leaderless_shards *shards)
