@@ -1,5 +1,6 @@
 #include "db/types/stream_wait.h"
 
+#include "db/machine/machine_private.h"
 #include "db/types/stream_group.h"
 
 /* As stream_open, without a reply. */
@@ -53,4 +54,13 @@ int stream_count_undelivered(struct machine *machine,
                                               stream_consumer_exists(&stream, &found, &name)));
     *out_count = exists ? count_after(&stream, found.last_id) : -1;
     return stream_close(&stream);
+}
+
+int stream_read_committed(struct machine *machine, const struct request *read, struct buf *reply)
+{
+    struct notifications *notifications = machine->notifications;
+    machine->notifications = NULL;
+    const int err = machine_operate(machine, read, reply);
+    machine->notifications = notifications;
+    return err;
 }

@@ -20,5 +20,7 @@ int stream_count_undelivered(struct machine *machine,
                              struct bytes group,
                              const struct bytes *consumer,
                              int64_t *out_count);
+/* Runs a read of a stream on the committed rows, even if its key is locked or frozen. */
+int stream_read_committed(struct machine *machine, const struct request *read, struct buf *reply);
 
 #endif

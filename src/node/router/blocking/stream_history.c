@@ -1,11 +1,14 @@
 #include "node/router/blocking/stream_history.h"
 
+#include "base/err.h"
 #include "base/hash.h"
 #include "base/os/heap.h"
 #include "db/command.h"
 #include "db/machine/notify.h"
 #include "db/reply.h"
+#include "db/reply_outcome.h"
 #include "db/types/stream_id.h"
+#include "db/types/stream_wait.h"
 #include "node/context/context.h"
 #include "node/links/upgrade.h"
 #include "node/raft/groups.h"
@@ -248,7 +251,7 @@ void stream_history_due(struct router *router,
                                      bytes_of_text("-"), bytes_of_text("COUNT"), buf_bytes(&count)};
         const struct request read = {
             .op = command_rows[CMD_XREVRANGE].op, .args = args, .arg_count = 5};
-        (void)replica_read_before(replica, next, &read, &addition->newest); /* Or it stays empty. */
+        stream_history_capture(replica, next, &read, &addition->newest);
         buf_deinit(&count);
         history->bytes += addition->newest.capacity;
         list_remove(&addition->age_link);
@@ -259,6 +262,22 @@ void stream_history_due(struct router *router,
 }
 
 /* ---- readers ---- */
+
+void stream_history_capture(struct replica *replica,
+                            const struct raft_entry *next,
+                            const struct request *read,
+                            struct buf *reply)
+{
+    if (!replica_read_before(replica, next, read, reply) ||
+        reply_outcome_of(buf_bytes(reply)) != REPLY_OUTCOME_ELSEWHERE) {
+        return;
+    }
+    buf_clear(reply);
+    const int err = stream_read_committed(&replica->machine, read, reply);
+    if (err != Q_OK || buf_size(reply) > REPLY_SIZE_MAX) {
+        buf_clear(reply); /* The reader's own attempt reports the error. */
+    }
+}
 
 raft_index stream_history_index(struct router *router,
                                 const struct replica *replica,

@@ -28,6 +28,13 @@ void stream_history_due(struct router *router,
                         struct replica *replica,
                         const struct raft_entry *next);
 
+/* Reads a stream before `next` is applied, into an empty buffer. The commit that added an entry may
+ * leave its key frozen, or locked by the next transaction: that does not stop this read. */
+void stream_history_capture(struct replica *replica,
+                            const struct raft_entry *next,
+                            const struct request *read,
+                            struct buf *reply);
+
 /* An index after which all entries were logged within the last `age_ms` of another node's clock. */
 raft_index stream_history_index(struct router *router,
                                 const struct replica *replica,

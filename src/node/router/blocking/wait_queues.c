@@ -162,13 +162,25 @@ static bool send_captured(struct wait_entry *entry)
     return true;
 }
 
+static void send_captured_once(struct wait_entry *entry)
+{
+    if (!entry->is_captured_sent) {
+        (void)send_captured(entry); /* It may be owed nothing. */
+    }
+}
+
+void queues_send_captured(struct wait_session *session)
+{
+    for (struct list *link = session->entries.next; link != &session->entries; link = link->next) {
+        send_captured_once(LIST_ITEM(link, struct wait_entry, session_link));
+    }
+}
+
 static void send_all_captured(struct wait_queue *queue)
 {
     for (struct list *link = queue->places.next;
          queue->kind == WAIT_STREAM && link != &queue->places; link = link->next) {
-        if (!place_at(link)->entry->is_captured_sent) {
-            (void)send_captured(place_at(link)->entry); /* Others are owed nothing. */
-        }
+        send_captured_once(place_at(link)->entry);
     }
 }
 
@@ -350,8 +362,28 @@ static struct payload *read_stream(struct replica *replica,
     struct bytes room[BLOCKING_ATTEMPT_WORDS];
     const struct request read = blocking_stream_read(queue->key, queue->detail, room);
     struct buf reply = {0};
-    (void)replica_read_before(replica, next, &read, &reply); /* Or it stays empty. */
+    stream_history_capture(replica, next, &read, &reply);
     return keep_entries(&reply);
+}
+
+static bool has_keys(const struct replica *replica, const struct request *condition)
+{
+    struct buf elsewhere = {0};
+    const bool has_all = machine_has_keys(&replica->machine, condition, &elsewhere);
+    buf_deinit(&elsewhere);
+    return has_all;
+}
+
+static bool has_moved(const struct replica *replica, const struct wait_entry *entry)
+{
+    for (size_t i = 0; i < entry->place_count; i++) {
+        const struct request probe = {
+            .op = OP_TYPE, .args = &entry->places[i].queue->key, .arg_count = 1};
+        if (!has_keys(replica, &probe)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static void capture(struct replica *replica,
@@ -370,6 +402,9 @@ static void capture(struct replica *replica,
             return;
         }
         entry->captured = payload_ref(found);
+        if (has_moved(replica, entry)) {
+            send_captured_once(entry);
+        }
         if (entry->granted == NULL) {
             /* The stream may be empty again by the time that the queue is served. */
             grant(replica, place_at(link), (uint32_t)(place_at(link) - entry->places));
@@ -444,14 +479,6 @@ static void entry_free(struct wait_entry *entry)
     hash_link_remove(&entry->bucket_link);
     list_remove(&entry->session_link);
     heap_free(entry);
-}
-
-static bool has_keys(const struct replica *replica, const struct request *condition)
-{
-    struct buf elsewhere = {0};
-    const bool has_all = machine_has_keys(&replica->machine, condition, &elsewhere);
-    buf_deinit(&elsewhere);
-    return has_all;
 }
 
 static bool keys_fit(const struct request *condition)
@@ -559,18 +586,6 @@ void queues_leave_all(struct wait_session *session)
     while (!list_is_empty(&session->entries)) {
         evict(LIST_ITEM(session->entries.next, struct wait_entry, session_link));
     }
-}
-
-static bool has_moved(const struct replica *replica, const struct wait_entry *entry)
-{
-    for (size_t i = 0; i < entry->place_count; i++) {
-        const struct request probe = {
-            .op = OP_TYPE, .args = &entry->places[i].queue->key, .arg_count = 1};
-        if (!has_keys(replica, &probe)) {
-            return true;
-        }
-    }
-    return false;
 }
 
 void queues_drop_moved(struct wait_session *session)

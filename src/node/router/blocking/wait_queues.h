@@ -44,6 +44,8 @@ void queues_trying(struct wait_session *session, uint64_t waiter);
 void queues_leave(struct wait_session *session, uint64_t waiter);
 /* Needs no replica. */
 void queues_leave_all(struct wait_session *session);
+/* Call it when keys begin to move: their next shard may remove the entries captured here. */
+void queues_send_captured(struct wait_session *session);
 /* Sends away the waiters whose keys the shard no longer has. */
 void queues_drop_moved(struct wait_session *session);
 /* The stream may have lost entries. Sends its readers what was captured for them, ahead of the

@@ -126,7 +126,10 @@ void sessions_note_handover(struct router *router, group_id group)
 {
     struct list *all = &waits_of(router)->all_sessions;
     for (struct list *link = all->next; link != all; link = link->next) {
-        session_at(link)->has_unchecked_keys |= session_at(link)->group == group;
+        if (session_at(link)->group == group) {
+            session_at(link)->has_unchecked_keys = true;
+            queues_send_captured(session_at(link));
+        }
     }
 }
 
