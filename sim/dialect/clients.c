@@ -19,7 +19,7 @@
 static uint32_t parse_values(struct testbed *bed, const struct key_call *call)
 {
     const struct bytes text = buf_bytes(&call->found);
-    uint32_t values[ORDER_LIST_MAX];
+    uint32_t values[ORDER_LIST_MAX] = {0};
     size_t count = 0;
     for (size_t i = 0; i < text.size; i++) {
         if (text.data[i] == 'w' && count < ORDER_LIST_MAX) {
