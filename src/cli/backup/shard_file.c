@@ -196,9 +196,9 @@ static int read_head(struct data_reader *reader, struct shard_table *table)
     struct reader r = reader_of(head);
     const bool is_shard = bytes_equal(read_bytes(&r, sizeof magic), bytes_of(magic, sizeof magic));
     table->format = read_u16(&r);
-    return is_shard && table->format >= RECORD_FORMAT_1 && table->format <= RECORD_FORMAT_5
-               ? Q_OK
-               : Q_EPROTO;
+    const bool is_known = (table->format >= RECORD_FORMAT_1 && table->format <= RECORD_FORMAT_3) ||
+                          table->format == RECORD_FORMAT_5;
+    return is_shard && is_known ? Q_OK : Q_EPROTO;
 }
 
 int shard_file_read_table(struct data_reader *reader, struct shard_table *table)

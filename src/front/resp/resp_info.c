@@ -537,8 +537,13 @@ static void on_count(struct node_request *request, struct bytes reply)
     struct key_count *count = LIST_ITEM(request, struct key_count, request);
     struct reader r = reader_of(reply);
     struct reply_item items[3] = {0};
-    count->is_known = reply_read(&r, &items[0]) && items[0].kind == REPLY_ARRAY &&
-                      reply_read(&r, &items[1]) && reply_read(&r, &items[2]);
+    const bool has_item = reply_read(&r, &items[0]);
+    /* On a Redis Cluster port, a node without slots asks no shard and gets a plain 0. */
+    const bool has_no_slots =
+        request->slots != NULL && items[0].kind == REPLY_INTEGER && items[0].integer == 0;
+    count->is_known =
+        has_item && (has_no_slots || (items[0].kind == REPLY_ARRAY && reply_read(&r, &items[1]) &&
+                                      reply_read(&r, &items[2])));
     count->keys = items[1].integer;
     count->expiring = items[2].integer;
     count->is_open = false;

@@ -110,7 +110,7 @@ static void run(struct resp_task *base)
 {
     struct survey *survey = LIST_ITEM(base, struct survey, base);
     const struct session *session = base->slot->resp->session;
-    if (session->listener->mode != LISTENER_REDIS_CLUSTER) {
+    if (session->listener->mode != LISTENER_REDIS_CLUSTER || session->resp->is_tool) {
         links_broadcast(survey->links, &survey->broadcast, buf_bytes(&survey->question));
         return;
     }
