@@ -34,8 +34,9 @@ void page_cache_free(struct page_cache *cache);
 
 /* Deletes the spilled pages of a collection that is not kept. Q_OK or the engine's error. */
 int collection_delete_spilled(struct machine *machine, uint64_t id);
-/* After the state is loaded: deletes those of an entry that a crash has interrupted. */
-void collection_recover_spill(struct machine *machine);
+/* After the state is loaded: deletes those of an entry that a crash has interrupted. Q_OK, or the
+ * error of the read that looks for them. */
+int collection_recover_spill(struct machine *machine);
 
 /* ---- background deletion (garbage.c) ---- */
 

@@ -99,16 +99,20 @@ int collection_delete_spilled(struct machine *machine, uint64_t id)
     return machine->engine->ops->write(machine->engine, &deletion, 1);
 }
 
-void collection_recover_spill(struct machine *machine)
+int collection_recover_spill(struct machine *machine)
 {
+    if (!machine_has_trees(machine)) {
+        return Q_OK;
+    }
     const uint64_t id = machine->meta.layout.last_id + 1;
     uint8_t room[STORAGE_KEY_PAGE_SIZE];
     struct engine_value first;
-    if (machine_has_trees(machine) &&
-        engine_get(machine->engine, storage_key_page(room, machine->group, id, 1), &first) ==
-            Q_OK) {
+    const int err =
+        engine_get(machine->engine, storage_key_page(room, machine->group, id, 1), &first);
+    if (err == Q_OK) {
         engine_value_release(machine->engine, &first);
         /* If the engine takes no writes, the pages stay until their entry overwrites them. */
         (void)collection_delete_spilled(machine, id);
     }
+    return err == Q_ENOTFOUND ? Q_OK : err;
 }

@@ -193,9 +193,14 @@ int machine_recover(struct machine *machine,
                     group_id group,
                     struct machine_shared *shared)
 {
-    const int err = machine_init_with(machine, engine, group, shared);
-    if (err == Q_OK) {
-        collection_recover_spill(machine);
+    int err = machine_init_with(machine, engine, group, shared);
+    if (err != Q_OK) {
+        return err;
+    }
+    err = collection_recover_spill(machine);
+    if (err != Q_OK) {
+        machine_deinit(machine);
+        *machine = (struct machine){.engine = engine, .group = group};
     }
     return err;
 }
