@@ -3,36 +3,7 @@
 #define Q_TESTS_UNIT_FRONT_FAKE_COPIES_H
 
 #include "node/leaderless/conflicts.h"
-#include "node/leaderless/key_copy.h"
 #include "node/leaderless/replica_status.h"
-
-int key_copy_visit_stored(struct leaderless_shards *shards,
-                          group_id group,
-                          struct bytes key,
-                          key_copy_fn visit,
-                          void *context)
-{
-    (void)shards;
-    (void)group;
-    (void)key;
-    (void)visit;
-    (void)context;
-    return Q_OK;
-}
-
-bool key_copy_visit_hints(struct leaderless_shards *shards,
-                          group_id group,
-                          struct bytes key,
-                          key_copy_fn visit,
-                          void *context)
-{
-    (void)shards;
-    (void)group;
-    (void)key;
-    (void)visit;
-    (void)context;
-    return true;
-}
 
 uint64_t node_conflict_total(const struct leaderless_shards *shards)
 {

@@ -3,6 +3,7 @@
 #define Q_TESTS_UNIT_FRONT_FAKE_REPLICA_VIEW_H
 
 #include "node/control/health/placement_view.h"
+#include "node/leaderless/key_copy.h"
 #include "node/leaderless/replica_status.h"
 #include "node/raft/disk_space.h"
 #include "node/raft/replica_view.h"
@@ -80,6 +81,34 @@ uint64_t node_leaderless_applied(const struct leaderless_shards *shards,
     (void)shards;
     *out_group = (group_id)(place + 2);
     return 9;
+}
+
+int key_copy_visit_stored(struct leaderless_shards *shards,
+                          group_id group,
+                          struct bytes key,
+                          key_copy_fn visit,
+                          void *context)
+{
+    (void)shards;
+    (void)group;
+    (void)key;
+    (void)visit;
+    (void)context;
+    return Q_OK;
+}
+
+bool key_copy_visit_hints(struct leaderless_shards *shards,
+                          group_id group,
+                          struct bytes key,
+                          key_copy_fn visit,
+                          void *context)
+{
+    (void)shards;
+    (void)group;
+    (void)key;
+    (void)visit;
+    (void)context;
+    return true;
 }
 
 #endif
