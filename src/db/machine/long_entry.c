@@ -200,7 +200,6 @@ int machine_recover(struct machine *machine,
     err = collection_recover_spill(machine);
     if (err != Q_OK) {
         machine_deinit(machine);
-        *machine = (struct machine){.engine = engine, .group = group};
     }
     return err;
 }
