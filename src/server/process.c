@@ -22,6 +22,7 @@ struct process {
     struct exchange *exchange;               /* NULL with one cell. */
     struct server *cells[PROCESS_CELLS_MAX]; /* Owned, until a thread has it; NULL = it has left. */
     uint64_t nonces[PROCESS_CELLS_MAX];      /* read_nonce, also of cells that are not started. */
+    atomic_uint compaction_reasons;
 };
 
 static void log_as(const struct config *config, size_t cell)
@@ -155,7 +156,8 @@ static int open_cell(struct process *process, size_t cell, char *error, size_t e
     const struct server_place place = {.process = &process->config,
                                        .exchange = process->exchange,
                                        .cell = cell,
-                                       .nonces = process->nonces};
+                                       .nonces = process->nonces,
+                                       .compaction_reasons = &process->compaction_reasons};
     if (cell > 0 && process->nonces[0] == 0) {
         (void)snprintf(error, error_size, "the identity file of the first cell cannot be read");
         return Q_EIO;

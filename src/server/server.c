@@ -106,6 +106,8 @@ static void log_job_done(void *context, int result)
         server_check_directory(server);
     }
     histogram_add(&server->metrics.log_writes, worker_took_us(server->log_thread));
+    disk_allowance_note_sync(&server->disk_allowance, clock_monotonic_ms(),
+                             worker_took_us(server->log_thread));
     node_log_done(server->node, result);
     slow_disk_note_write(server->node->control, worker_took_us(server->log_thread));
 }
@@ -114,6 +116,16 @@ static bool mark_damage(const struct server *server, int result, const char *rea
 {
     return result == Q_ECORRUPT && server->config.heals_damage &&
            damage_mark(server->config.data_directory, reason);
+}
+
+static void pace_store(struct server *server)
+{
+    const struct table_stats table = table_stats(server->table);
+    const struct rocks_foreground foreground = {
+        .reads = table.hits + table.misses,
+        .written = table.written,
+        .disk_percent = disk_allowance_percent(&server->disk_allowance, clock_monotonic_ms())};
+    rocks_note_foreground(server->rocks, foreground);
 }
 
 static void turn(void *context)
@@ -130,8 +142,7 @@ static void turn(void *context)
         loop_yield(server->loop); /* The clients and peers that it polls for may share its core. */
     }
     server_follow_idle_timeout(server);
-    const struct table_stats table = table_stats(server->table);
-    rocks_note_work(server->rocks, table.hits + table.misses, table.written);
+    pace_store(server);
     histogram_add(&server->metrics.turns, clock_monotonic_us() - began_us);
     server_follow_peers(server);
     if (server->lab != NULL && server->lab->is_recording) {
@@ -299,6 +310,7 @@ static int open_engines(struct server *server, uint64_t hash_seed, char *error, 
     (void)snprintf(path, sizeof path, "%s/db", server->config.data_directory);
     const struct memory_budget *budget = &server->config.memory;
     const struct rocks_settings settings = {.urgency = &server->flush_thread.urgency,
+                                            .process_reasons = server->place.compaction_reasons,
                                             .cache_size = budget->block_cache,
                                             .level0_rows_max = budget->size / COMPACTION_PART,
                                             .small_compaction_max =
@@ -373,7 +385,8 @@ int server_start_node(struct server *server, char *error, size_t error_size)
     options->log_pending_max = server->config.memory.log_pending;
     options->changes_bytes_max = server->config.memory.changes;
     options->stream_history_max = server->config.memory.stream_history;
-    int result = open_engines(server, seeds[1], error, error_size);
+    int result = server->place.cell == 0 ? rocks_check_library(error, error_size) : Q_OK;
+    result = result == Q_OK ? open_engines(server, seeds[1], error, error_size) : result;
     if (result != Q_OK) {
         return result;
     }
@@ -524,6 +537,8 @@ void server_free(struct server *server)
     server_close_peers(server);
     int result = Q_OK;
     if (server->log_thread != NULL && worker_close(server->log_thread, &result)) {
+        disk_allowance_note_sync(&server->disk_allowance, clock_monotonic_ms(),
+                                 worker_took_us(server->log_thread));
         node_log_done(server->node, result);
     }
     server_stop_node(server);

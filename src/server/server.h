@@ -16,15 +16,18 @@
 
 #include "server/config/config.h"
 
+#include <stdatomic.h>
+
 struct exchange;
 struct server;
 
 /* Which cell of its process it is (process.h). */
 struct server_place {
-    const struct config *process; /* Borrowed. */
-    struct exchange *exchange;    /* Borrowed; NULL = it is the only one. */
-    size_t cell;                  /* From 0. */
-    const uint64_t *nonces;       /* Borrowed; of each cell's directory. Fixed once they run. */
+    const struct config *process;    /* Borrowed. */
+    struct exchange *exchange;       /* Borrowed; NULL = it is the only one. */
+    size_t cell;                     /* From 0. */
+    const uint64_t *nonces;          /* Borrowed; of each cell's directory. Fixed once they run. */
+    atomic_uint *compaction_reasons; /* Borrowed; see struct rocks_settings. */
 };
 
 /* Opens the data directory, recovers, and listens to peers. The caller owns the result:

@@ -142,6 +142,7 @@ void storage_watch_reclaim(struct server *server)
         const bool is_batching = !is_eager && watch->rocks.size >= BATCHING_SIZE_MIN;
         rocks_reclaim(server->rocks,
                       (struct reclaim_order){.is_eager = is_eager,
+                                             .needs_space = needs_space,
                                              .is_batching = is_batching,
                                              .free = minus(watch->free, table.unflushed),
                                              .need = compaction_need(server, watch->rocks.size)});
@@ -184,6 +185,9 @@ void storage_watch_print(const struct server *server, struct buf *out)
                    (double)status.usage.reserve);
     metrics_number(out, "quorate_disk_low", "gauge", "1 while it is below its reserve.",
                    status.level != DISK_OK);
+    metrics_number(out, "quorate_background_disk_ratio", "gauge",
+                   "Share of the time in which background work may use the disk.",
+                   disk_allowance_percent(&server->disk_allowance, clock_monotonic_ms()) / 100.0);
     metrics_number(out, "quorate_log_retained_bytes", "gauge",
                    "Log kept on disk only for replicas that lag.", (double)status.retained_bytes);
     metrics_number(out, "quorate_catch_up_bytes_total", "counter",

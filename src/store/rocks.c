@@ -247,7 +247,7 @@ static int rocks_get_persisted(struct engine *engine,
                                struct engine_value *out_value)
 {
     /* A flush that failed in the background says so nowhere else until the next write. */
-    if (rocks_number(rocks_of(engine)->db, "rocksdb.background-errors") > 0) {
+    if (rocks_number(rocks_of(engine)->db, ROCKS_BACKGROUND_ERRORS) > 0) {
         return background_error(rocks_of(engine));
     }
     return get_with(engine, rocks_of(engine)->read_persisted, key, out_value);
@@ -566,8 +566,9 @@ static int open_in(const char *directory,
         return err;
     }
     if (rocks->loader != NULL) {
-        rocks->reclaimer = reclaimer_new(directory, rocks->db, rocks_loader_hurry(rocks->loader));
-        rocks->filter = rocks_filter_new(rocks->db, rocks->loader, mode.filter_size);
+        rocks->reclaimer = reclaimer_new(directory, rocks->db, rocks_loader_pace(rocks->loader));
+        rocks->filter =
+            rocks_filter_new(rocks->db, rocks_loader_pace(rocks->loader), mode.filter_size);
     }
     *out_engine = &rocks->engine;
     return Q_OK;
@@ -741,13 +742,15 @@ uint64_t rocks_size_of(struct engine *engine, struct bytes from, struct bytes to
 
 void rocks_reclaim(struct engine *engine, struct reclaim_order order)
 {
-    order.is_batching &= rocks_loader_may_batch(rocks_of(engine)->loader);
-    reclaimer_run(rocks_of(engine)->reclaimer, order);
+    const struct rocks *rocks = rocks_of(engine);
+    rocks_loader_relax(rocks->loader, rocks->db, reclaimer_is_batching(rocks->reclaimer));
+    order.is_batching &= rocks_loader_may_batch(rocks->loader);
+    reclaimer_run(rocks->reclaimer, order);
 }
 
-void rocks_note_work(struct engine *engine, uint64_t reads, uint64_t written)
+void rocks_note_foreground(struct engine *engine, struct rocks_foreground foreground)
 {
-    rocks_loader_note_work(rocks_of(engine)->loader, reads, written);
+    rocks_pace_follow(rocks_loader_pace(rocks_of(engine)->loader), foreground);
 }
 
 void rocks_pause_compactions(struct engine *engine)

@@ -27,7 +27,14 @@ struct rocks_settings {
     /* A compaction that holds at most so many bytes goes on beside a closed gate
      * (store/compaction_gate.h). */
     uint64_t small_compaction_max;
+    /* The engines of a process share one compaction thread, so none may rest in it while another
+     * has an urgent compaction. They count their reasons here. Borrowed; NULL = not shared. */
+    atomic_uint *process_reasons;
 };
+
+/* Tries the properties and statistics that steer flushes and compactions on a database in memory.
+ * Q_EINVAL if the linked RocksDB reports one of them differently; `error` names it. */
+int rocks_check_library(char *error, size_t error_size);
 
 /* `directory` is absolute. On failure `error` says what and where. */
 int rocks_open_below_table(const char *directory,

@@ -6,6 +6,7 @@
 #include "base/os/heap.h"
 #include "base/os/thread.h"
 #include "base/prefetch.h"
+#include "store/rocks_properties.h"
 
 #include <pthread.h>
 #include <stdio.h>
@@ -30,9 +31,9 @@
 #define ERROR_SIZE 256
 
 struct rocks_filter {
-    rocksdb_t *db;               /* Borrowed. */
-    struct rocks_loader *loader; /* Borrowed. */
-    _Atomic uint64_t *words;     /* Owned. */
+    rocksdb_t *db;                 /* Borrowed. */
+    const struct rocks_pace *pace; /* Borrowed. */
+    _Atomic uint64_t *words;       /* Owned. */
     uint32_t word_count;
     uint64_t absent_count; /* Since the last rebuild. */
     pthread_t thread;
@@ -68,16 +69,15 @@ static void add_hash(struct rocks_filter *filter, uint64_t hash)
     atomic_fetch_or_explicit(word_of(filter, hash), bits_of(hash), memory_order_relaxed);
 }
 
-/* UINT64_MAX if RocksDB does not tell. */
-static uint64_t number_of(const struct rocks_filter *filter, const char *property)
-{
-    uint64_t number = 0;
-    return rocksdb_property_int(filter->db, property, &number) == 0 ? number : UINT64_MAX;
-}
-
 /* ---- rebuilding ---- */
 
 enum scan_state { SCAN_MORE, SCAN_COMPLETE, SCAN_FAILED };
+
+static enum pace_need scan_need(void *context)
+{
+    const struct rocks_filter *filter = context;
+    return atomic_load(&filter->is_closing) ? PACE_NOW : PACE_SOON;
+}
 
 /* Adds some keys from `from` on, and leaves the next one there. */
 static enum scan_state scan_part(struct rocks_filter *filter, struct buf *from)
@@ -86,6 +86,7 @@ static enum scan_state scan_part(struct rocks_filter *filter, struct buf *from)
     rocksdb_readoptions_set_fill_cache(read, 0);
     rocksdb_iterator_t *iterator = rocksdb_create_iterator(filter->db, read);
     rocksdb_iter_seek(iterator, (const char *)buf_bytes(from).data, buf_size(from));
+    struct paced_job job = {.pace = filter->pace, .need = scan_need, .context = filter};
     enum scan_state state = SCAN_COMPLETE;
     for (size_t size = 0; rocksdb_iter_valid(iterator); rocksdb_iter_next(iterator)) {
         size_t key_size = 0;
@@ -100,7 +101,7 @@ static enum scan_state scan_part(struct rocks_filter *filter, struct buf *from)
         add_hash(filter, hash_bytes(bytes_of(key, key_size)));
         (void)rocksdb_iter_value(iterator, &value_size);
         size += key_size + value_size;
-        rocks_loader_pace_scan(filter->loader, key_size + value_size);
+        paced_job_step(&job, key_size + value_size);
     }
     char *error = NULL;
     rocksdb_iter_get_error(iterator, &error);
@@ -132,8 +133,8 @@ static void *rebuild(void *context)
 
 static bool is_worth_rebuilding(const struct rocks_filter *filter)
 {
-    const uint64_t keys = number_of(filter, "rocksdb.estimate-num-keys");
-    const uint64_t size = number_of(filter, "rocksdb.live-sst-files-size");
+    const uint64_t keys = rocks_number(filter->db, ROCKS_KEYS);
+    const uint64_t size = rocks_number(filter->db, ROCKS_LIVE_SIZE);
     const uint64_t scans =
         filter->absent_count / (keys / KEYS_PER_LOOKUP + size / BYTES_PER_LOOKUP + 1);
     if (keys / KEYS_PER_WORD_MAX > filter->word_count) {
@@ -170,15 +171,15 @@ static void start_rebuild(struct rocks_filter *filter)
 
 /* ---- what others call ---- */
 
-struct rocks_filter *rocks_filter_new(rocksdb_t *db, struct rocks_loader *loader, size_t size)
+struct rocks_filter *rocks_filter_new(rocksdb_t *db, const struct rocks_pace *pace, size_t size)
 {
     struct rocks_filter *filter = heap_alloc(sizeof *filter);
     const size_t word_count = size / sizeof *filter->words + 1;
     filter->db = db;
-    filter->loader = loader;
+    filter->pace = pace;
     filter->word_count = word_count < UINT32_MAX ? (uint32_t)word_count : UINT32_MAX;
     filter->words = heap_alloc(filter->word_count * sizeof *filter->words);
-    atomic_store(&filter->is_usable, number_of(filter, "rocksdb.live-sst-files-size") == 0);
+    atomic_store(&filter->is_usable, rocks_number(filter->db, ROCKS_LIVE_SIZE) == 0);
     return filter;
 }
 

@@ -10,12 +10,14 @@
 #ifndef Q_STORE_ROCKS_FILTER_H
 #define Q_STORE_ROCKS_FILTER_H
 
-#include "store/rocks_load.h"
+#include "store/rocks_pace.h"
+
+#include <rocksdb/c.h>
 
 struct rocks_filter;
 
-/* Takes `size` bytes. The caller owns it, and frees it before `db` and `loader`. */
-struct rocks_filter *rocks_filter_new(rocksdb_t *db, struct rocks_loader *loader, size_t size);
+/* Takes `size` bytes. The caller owns it, and frees it before `db` and `pace`. */
+struct rocks_filter *rocks_filter_new(rocksdb_t *db, const struct rocks_pace *pace, size_t size);
 void rocks_filter_free(struct rocks_filter *filter);
 
 /* In the writer's thread, and only after the batch is in the database: a rebuild that clears these

@@ -26,6 +26,7 @@ struct rocks_ingester {
     struct rocks_handles rocks;
     rocksdb_envoptions_t *env;       /* Owned. */
     rocksdb_sstfilewriter_t *writer; /* Owned: of the open part, or NULL. */
+    struct writeback writeback;      /* Open while `writer` is. */
     char directory[];
 };
 
@@ -55,6 +56,7 @@ static int begin_part(struct ingester *ingester, uint32_t number)
         char *error = NULL;
         self->writer = rocksdb_sstfilewriter_create(self->env, self->rocks.options);
         rocksdb_sstfilewriter_open(self->writer, path, &error);
+        self->writeback = writeback_open(path);
         err = rocks_error_code(error);
     }
     heap_free(path);
@@ -66,6 +68,7 @@ static int put(struct ingester *ingester, struct bytes key, struct bytes value)
     char *error = NULL;
     rocksdb_sstfilewriter_put(self_of(ingester)->writer, (const char *)key.data, key.size,
                               (const char *)value.data, value.size, &error);
+    writeback_step(&self_of(ingester)->writeback, key.size + value.size);
     return rocks_error_code(error);
 }
 
@@ -74,6 +77,7 @@ static void abandon_part(struct ingester *ingester)
     struct rocks_ingester *self = self_of(ingester);
     if (self->writer != NULL) {
         rocksdb_sstfilewriter_destroy(self->writer);
+        writeback_close(&self->writeback);
         self->writer = NULL;
     }
 }

@@ -3,6 +3,7 @@
 #define Q_STORE_ROCKS_INGESTER_H
 
 #include "store/rocks_filter.h"
+#include "store/rocks_load.h"
 #include "store/rocks_reclaim.h"
 
 /* Borrowed from the engine. */

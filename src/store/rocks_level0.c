@@ -2,7 +2,6 @@
 
 #include "store/rocks_options.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 /* A compaction begins at so many files, or at 256 MiB. */
@@ -25,28 +24,13 @@
 #define LATE_PENDING   (BEHIND_PENDING / 2)
 
 /* Besides its rows, a compaction holds a data block, an index block and iterators for each input
- * file. Its output has a buffer of 1 MiB, which is copied as it grows. */
+ * file. Its output has a write buffer, an index and a filter. */
 #define INPUT_FILE_BYTES ((uint64_t)16 * 1024)
 #define OUTPUT_BYTES     ((uint64_t)2 * 1024 * 1024)
 
 static unsigned trigger_of(bool is_batching)
 {
     return is_batching ? BATCH_FILES : DEFAULT_FILES;
-}
-
-/* The property is a table with a row for each level: its number, its files and its MiB. */
-struct level0_size rocks_level0_measure(rocksdb_t *db)
-{
-    static const char ROW[] = "\n  0 ";
-    struct level0_size level = {0};
-    char *text = rocksdb_property_value(db, "rocksdb.levelstats");
-    char *at = text != NULL ? strstr(text, ROW) : NULL;
-    if (at != NULL) {
-        level.files = (uint64_t)strtod(at + strlen(ROW), &at);
-        level.mib = (uint64_t)strtod(at, NULL);
-    }
-    rocksdb_free(text);
-    return level;
 }
 
 static bool exceeds(struct level0_size level, bool is_batching, uint64_t extra_files, uint64_t mib)
@@ -66,7 +50,7 @@ enum compaction_backlog rocks_level0_backlog(rocksdb_t *db,
     if (level.files >= (level.mib >= FULL_MIB ? FULL_FILES_MIN : FULL_FILES)) {
         return BACKLOG_FULL;
     }
-    const uint64_t pending = rocks_number(db, "rocksdb.estimate-pending-compaction-bytes");
+    const uint64_t pending = rocks_number(db, ROCKS_PENDING_SIZE);
     if (pending >= BEHIND_PENDING || exceeds(level, is_batching, BEHIND_FILES, BEHIND_MIB)) {
         return BACKLOG_BEHIND;
     }

@@ -7,9 +7,7 @@
 #ifndef Q_STORE_ROCKS_LEVEL0_H
 #define Q_STORE_ROCKS_LEVEL0_H
 
-#include <rocksdb/c.h>
-#include <stdbool.h>
-#include <stdint.h>
+#include "store/rocks_properties.h"
 
 enum compaction_backlog {
     BACKLOG_NONE,
@@ -18,12 +16,6 @@ enum compaction_backlog {
     BACKLOG_FULL    /* Flushes wait, too. */
 };
 
-struct level0_size {
-    uint64_t files;
-    uint64_t mib;
-};
-
-struct level0_size rocks_level0_measure(rocksdb_t *db);
 /* Chooses between large batches of flushes and RocksDB's default. Writes and syncs a file. */
 void rocks_level0_set_batching(rocksdb_t *db, bool is_batching);
 enum compaction_backlog rocks_level0_backlog(rocksdb_t *db,

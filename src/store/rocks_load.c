@@ -1,5 +1,6 @@
 #include "store/rocks_load.h"
 
+#include "base/check.h"
 #include "base/min_max.h"
 #include "base/os/clock.h"
 #include "base/os/heap.h"
@@ -13,23 +14,16 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <unistd.h>
 
 #define FILE_NAME "/incoming"
 
-/* Paced work has a sixth of a core, in slices that are about as long as a sync of the log. */
-#define SLICE_US 300
-#define PAUSE_US 1500
-/* While it has time, it has a twentieth. */
-#define YIELD_US 5700
-/* It does not pause if no client was served for so long. */
-#define BUSY_US 100000
 /* A flush has time while it is on course to end before clients have written three quarters of its
  * size again, and at most so much: the log that it will release stays in memory meanwhile. */
 #define FLUSH_WITHIN_SIZE ((uint64_t)24 * 1024 * 1024)
-/* The clock is read once for so many bytes. */
-#define LOOK_SIZE 4096
+#define READ_SIZE         (64 * 1024)
 
 #define PREFETCH_COUNT 32
 #define PREFETCH_SIZE  256
@@ -43,6 +37,7 @@
 
 /* The longest wait of a flush for a full level 0; RocksDB would hold up only ordinary writes. */
 #define FULL_WAIT_MS 1000
+#define FULL_POLL_US 1500
 /* The same while a compaction runs and level 0 has reached its memory limit. It does not apply if
  * the event loop is blocked on the flush, because its node would lose its leaderships. */
 #define CROWDED_WAIT_MS 10000
@@ -51,12 +46,13 @@
 /* The estimate for a compaction of files whose rows are not known. */
 #define UNKNOWN_BYTES (UINT64_MAX / 2)
 
-/* Of one thread. */
-struct pacer {
-    size_t size; /* Since the clock was read. */
-    uint64_t slice_ends_at_us;
-    uint64_t work;          /* Of the owner, when it was last seen to change, ... */
-    uint64_t busy_until_us; /* ... and BUSY_US later. */
+/* What the loader knows about level 0. */
+struct level0_view {
+    struct level0_memory memory;
+    uint64_t files;     /* Including the last file that was written. */
+    uint64_t own_files; /* Written since the start, or since the last ingestion. */
+    bool is_ingesting;
+    enum compaction_backlog backlog;
 };
 
 struct rocks_loader {
@@ -64,51 +60,49 @@ struct rocks_loader {
     rocksdb_options_t *plain_options; /* Owned: the same without compression. */
     unsigned plain_left;              /* Files that are still to be written with those. */
     const struct flush_urgency *urgency;
-    struct pacer loading;
-    struct pacer scanning;
-    struct pacer compacting; /* One compaction runs at a time. */
+    struct rocks_pace pace;
+    struct paced_job compaction; /* One compaction runs at a time. */
     struct compaction_gate gate;
-    struct level0_memory level0; /* The flusher's. */
-    /* Level 0 with the last file, and what its compaction would hold. */
-    _Atomic uint64_t level0_files;
-    _Atomic uint64_t level0_bytes;
-    _Atomic uint64_t own_files; /* Written since the start, or since the last ingestion. */
-    atomic_bool is_ingesting;
-    atomic_bool forbids_batching;
-    _Atomic uint64_t reads; /* Of the owner. */
-    _Atomic uint64_t written;
-    atomic_bool is_late;
-    atomic_bool is_behind;
-    atomic_bool is_hurried;
+    pthread_mutex_t lock; /* Guards `level0`. Never held during a call of RocksDB. */
+    struct level0_view level0;
     char path[];
 };
 
-/* Counts work that was done. True when the slice is over. */
-static bool must_pause(struct pacer *pacer, const atomic_bool *is_urgent, size_t size)
+/* The flush that is under way. */
+struct flush {
+    struct rocks_loader *loader;
+    struct paced_job job;
+    uint64_t written_max; /* It is on course while clients have written no more. */
+};
+
+static struct level0_view *lock_level0(struct rocks_loader *loader)
 {
-    pacer->size += size;
-    if (pacer->size < LOOK_SIZE) {
-        return false;
-    }
-    pacer->size = 0;
-    return !atomic_load(is_urgent) && clock_monotonic_us() >= pacer->slice_ends_at_us;
+    Q_CHECK(pthread_mutex_lock(&loader->lock) == 0);
+    return &loader->level0;
 }
 
-static void pause_work(struct rocks_loader *loader, struct pacer *pacer, bool has_time)
+static void unlock_level0(struct rocks_loader *loader)
 {
-    const uint64_t work = atomic_load(&loader->reads) + atomic_load(&loader->written);
-    const uint64_t now_us = clock_monotonic_us();
-    if (work != pacer->work) {
-        pacer->work = work;
-        pacer->busy_until_us = now_us + BUSY_US;
-    }
-    if (now_us < pacer->busy_until_us) {
-        (void)usleep(has_time ? YIELD_US : PAUSE_US);
-    }
-    pacer->slice_ends_at_us = clock_monotonic_us() + SLICE_US;
+    Q_CHECK(pthread_mutex_unlock(&loader->lock) == 0);
+}
+
+static struct level0_view view_level0(struct rocks_loader *loader)
+{
+    const struct level0_view view = *lock_level0(loader);
+    unlock_level0(loader);
+    return view;
 }
 
 /* ---- compactions ---- */
+
+static enum pace_need compaction_need(void *context)
+{
+    struct rocks_loader *loader = context;
+    if (rocks_pace_is_urgent(&loader->pace) || compaction_gate_is_closed(&loader->gate)) {
+        return PACE_NOW;
+    }
+    return view_level0(loader).backlog == BACKLOG_NONE ? PACE_ANY_TIME : PACE_SOON;
+}
 
 /* A filter that keeps everything: the rate limiter of the C API has one rate for ever. */
 /* NOLINTBEGIN(readability-function-size,readability-non-const-parameter): RocksDB's signature. */
@@ -125,10 +119,7 @@ static unsigned char pace_compaction(void *context,
     (void)level, (void)key, (void)value, (void)out_value, (void)out_value_size;
     struct rocks_loader *loader = context;
     compaction_gate_step(&loader->gate, key_size + value_size);
-    if (!atomic_load(&loader->is_hurried) && !compaction_gate_is_closed(&loader->gate) &&
-        must_pause(&loader->compacting, &loader->is_behind, key_size + value_size)) {
-        pause_work(loader, &loader->compacting, !atomic_load(&loader->is_late));
-    }
+    paced_job_step(&loader->compaction, key_size + value_size);
     *out_is_changed = 0;
     return 0;
 }
@@ -146,12 +137,11 @@ static void end_compaction(void *context)
     compaction_gate_end(&loader->gate);
 }
 
-static uint64_t estimate_compaction(const struct rocks_loader *loader)
+static uint64_t estimate_compaction(struct rocks_loader *loader)
 {
-    const uint64_t own_files =
-        atomic_load(&loader->is_ingesting) ? 0 : atomic_load(&loader->own_files);
-    const bool is_known = own_files > 0 && own_files >= atomic_load(&loader->level0_files);
-    return is_known ? atomic_load(&loader->level0_bytes) : UNKNOWN_BYTES;
+    const struct level0_view view = view_level0(loader);
+    const bool is_known = !view.is_ingesting && view.own_files > 0 && view.own_files >= view.files;
+    return is_known ? rocks_level0_compaction_bytes(&view.memory, view.files) : UNKNOWN_BYTES;
 }
 
 /* RocksDB makes a filter before a compaction opens its inputs, and destroys it at the end. */
@@ -161,6 +151,8 @@ static rocksdb_compactionfilter_t *begin_compaction(void *context,
     (void)about;
     struct rocks_loader *loader = context;
     compaction_gate_begin(&loader->gate, estimate_compaction(loader));
+    loader->compaction =
+        (struct paced_job){.pace = &loader->pace, .need = compaction_need, .context = loader};
     return rocksdb_compactionfilter_create(loader, end_compaction, pace_compaction, filter_name);
 }
 
@@ -169,14 +161,29 @@ static void factory_gone(void *context)
     (void)context;
 }
 
-uint64_t rocks_loader_check_backlog(struct rocks_loader *loader, rocksdb_t *db, bool is_batching)
+/* Measures the backlog, and paces compactions as if it were at most `most`. */
+static enum compaction_backlog update_backlog(struct rocks_loader *loader,
+                                              rocksdb_t *db,
+                                              bool is_batching,
+                                              enum compaction_backlog most,
+                                              bool *out_is_crowded)
 {
     const struct level0_size level = rocks_level0_measure(db);
-    const bool is_crowded = rocks_level0_is_crowded(&loader->level0, level.files);
+    enum compaction_backlog backlog = rocks_level0_backlog(db, level, is_batching);
+    struct level0_view *view = lock_level0(loader);
+    *out_is_crowded = rocks_level0_is_crowded(&view->memory, level.files);
+    backlog = *out_is_crowded ? BACKLOG_FULL : backlog;
+    view->backlog = backlog < most ? backlog : most;
+    rocks_pace_set_reason(&loader->pace, PACE_FOR_WRITES, view->backlog >= BACKLOG_BEHIND);
+    unlock_level0(loader);
+    return backlog;
+}
+
+uint64_t rocks_loader_check_backlog(struct rocks_loader *loader, rocksdb_t *db, bool is_batching)
+{
+    bool is_crowded = false;
     const enum compaction_backlog backlog =
-        is_crowded ? BACKLOG_FULL : rocks_level0_backlog(db, level, is_batching);
-    atomic_store(&loader->is_late, backlog >= BACKLOG_LATE);
-    atomic_store(&loader->is_behind, backlog >= BACKLOG_BEHIND);
+        update_backlog(loader, db, is_batching, BACKLOG_FULL, &is_crowded);
     /* While the gate is closed, the compaction that would empty level 0 cannot begin. */
     if (backlog != BACKLOG_FULL || compaction_gate_is_closed(&loader->gate)) {
         return 0;
@@ -185,23 +192,35 @@ uint64_t rocks_loader_check_backlog(struct rocks_loader *loader, rocksdb_t *db, 
     return may_wait_long && rocks_is_compacting(db) ? CROWDED_WAIT_MS : FULL_WAIT_MS;
 }
 
+void rocks_loader_relax(struct rocks_loader *loader, rocksdb_t *db, bool is_batching)
+{
+    const enum compaction_backlog backlog = view_level0(loader).backlog;
+    if (backlog != BACKLOG_NONE) {
+        bool is_crowded = false;
+        (void)update_backlog(loader, db, is_batching, backlog, &is_crowded);
+    }
+}
+
 void rocks_loader_throttle(struct rocks_loader *loader, rocksdb_t *db, bool is_batching)
 {
     const uint64_t began_ms = clock_monotonic_ms();
     while (rocks_loader_check_backlog(loader, db, is_batching) > clock_monotonic_ms() - began_ms) {
-        (void)usleep(PAUSE_US);
+        (void)usleep(FULL_POLL_US);
     }
 }
 
 void rocks_loader_set_ingesting(struct rocks_loader *loader, bool is_ingesting)
 {
-    atomic_store(&loader->own_files, 0);
-    atomic_store(&loader->is_ingesting, is_ingesting);
+    struct level0_view *view = lock_level0(loader);
+    view->own_files = 0;
+    view->is_ingesting = is_ingesting;
+    unlock_level0(loader);
 }
 
-bool rocks_loader_may_batch(const struct rocks_loader *loader)
+bool rocks_loader_may_batch(struct rocks_loader *loader)
 {
-    return !atomic_load(&loader->forbids_batching);
+    const struct level0_view view = view_level0(loader);
+    return rocks_level0_may_batch(&view.memory);
 }
 
 /* ---- batches ---- */
@@ -241,12 +260,22 @@ static uint64_t largest_row(const struct engine_operation *operations, size_t co
  * compaction may have ended while the file was written. */
 static void note_file(struct rocks_loader *loader, rocksdb_t *db, uint64_t largest)
 {
-    rocks_level0_note_file(&loader->level0, largest);
     const uint64_t files = rocks_level0_measure(db).files + 1;
-    atomic_store(&loader->level0_bytes, rocks_level0_compaction_bytes(&loader->level0, files));
-    atomic_store(&loader->level0_files, files);
-    atomic_fetch_add(&loader->own_files, 1);
-    atomic_store(&loader->forbids_batching, !rocks_level0_may_batch(&loader->level0));
+    struct level0_view *view = lock_level0(loader);
+    rocks_level0_note_file(&view->memory, largest);
+    view->files = files;
+    view->own_files++;
+    unlock_level0(loader);
+}
+
+static enum pace_need flush_need(void *context)
+{
+    const struct flush *flush = context;
+    if (atomic_load(&flush->loader->urgency->is_urgent)) {
+        return PACE_NOW;
+    }
+    return atomic_load(&flush->loader->pace.written) <= flush->written_max ? PACE_ANY_TIME
+                                                                           : PACE_SOON;
 }
 
 /* Decides on the compression of the next file, after one with `size` bytes of keys and values. */
@@ -264,18 +293,20 @@ static void choose_compression(struct rocks_loader *loader,
 }
 
 /* Within one file a range deletion leaves the keys alone, as if it came first. */
-static char *write_file(struct rocks_loader *loader,
+static char *write_file(struct flush *flush,
                         const struct engine_operation *operations,
                         size_t count)
 {
+    struct rocks_loader *loader = flush->loader;
     rocksdb_envoptions_t *env = rocksdb_envoptions_create();
     rocksdb_sstfilewriter_t *file = rocksdb_sstfilewriter_create(
         env, loader->plain_left > 0 ? loader->plain_options : loader->options);
     char *error = NULL;
-    const uint64_t written = atomic_load(&loader->written);
+    const uint64_t written = atomic_load(&loader->pace.written);
     const uint64_t size = size_of(operations, count);
     const uint64_t within = size / 4 * 3 < FLUSH_WITHIN_SIZE ? size / 4 * 3 : FLUSH_WITHIN_SIZE;
     rocksdb_sstfilewriter_open(file, loader->path, &error);
+    struct writeback writeback = writeback_open(loader->path);
     for (size_t i = 0; i < count && error == NULL; i++) {
         const struct engine_operation *o = &operations[i];
         if (i % PREFETCH_COUNT == 0) {
@@ -293,12 +324,11 @@ static char *write_file(struct rocks_loader *loader,
                                                &error);
             break;
         }
-        if (must_pause(&loader->loading, &loader->urgency->is_urgent,
-                       o->key.size + o->value.size)) {
-            pause_work(loader, &loader->loading,
-                       atomic_load(&loader->written) - written <= within * i / count);
-        }
+        flush->written_max = written + within * i / count;
+        writeback_step(&writeback, o->key.size + o->value.size);
+        paced_job_step(&flush->job, o->key.size + o->value.size);
     }
+    writeback_close(&writeback);
     if (error == NULL) {
         rocksdb_sstfilewriter_finish(file, &error);
         choose_compression(loader, file, size);
@@ -309,17 +339,16 @@ static char *write_file(struct rocks_loader *loader,
 }
 
 /* RocksDB drops the file from the page cache, and scans in the loop's thread would wait for it. */
-static void read_into_cache(struct rocks_loader *loader)
+static void read_into_cache(struct flush *flush)
 {
-    const int fd = open(loader->path, O_RDONLY | O_CLOEXEC);
+    const int fd = open(flush->loader->path, O_RDONLY | O_CLOEXEC);
     if (fd < 0) {
         return; /* It was only a favour. */
     }
-    uint8_t piece[16 * LOOK_SIZE];
+    flush->written_max = 0; /* Its time is used up. */
+    uint8_t piece[READ_SIZE];
     while (read(fd, piece, sizeof piece) > 0) {
-        if (must_pause(&loader->loading, &loader->urgency->is_urgent, sizeof piece)) {
-            pause_work(loader, &loader->loading, false);
-        }
+        paced_job_step(&flush->job, sizeof piece);
     }
     (void)close(fd);
 }
@@ -383,7 +412,9 @@ struct rocks_loader *rocks_loader_new(const char *directory,
     loader->plain_options = rocksdb_options_create_copy(options);
     rocksdb_options_set_compression(loader->plain_options, rocksdb_no_compression);
     loader->urgency = settings->urgency;
-    loader->level0.limit = settings->level0_rows_max;
+    loader->pace.process_reasons = settings->process_reasons;
+    Q_CHECK(pthread_mutex_init(&loader->lock, NULL) == 0);
+    loader->level0.memory.limit = settings->level0_rows_max;
     loader->gate.small_max = settings->small_compaction_max;
     loader->gate.wait_max_ms = GATE_WAIT_MS;
     rocksdb_compactionfilterfactory_t *factory =
@@ -396,31 +427,20 @@ void rocks_loader_free(struct rocks_loader *loader)
 {
     if (loader != NULL) {
         rocksdb_options_destroy(loader->plain_options);
+        rocks_pace_deinit(&loader->pace);
+        Q_CHECK(pthread_mutex_destroy(&loader->lock) == 0);
         heap_free(loader);
     }
 }
 
-atomic_bool *rocks_loader_hurry(struct rocks_loader *loader)
+struct rocks_pace *rocks_loader_pace(struct rocks_loader *loader)
 {
-    return &loader->is_hurried;
+    return &loader->pace;
 }
 
 struct compaction_gate *rocks_loader_gate(struct rocks_loader *loader)
 {
     return &loader->gate;
-}
-
-void rocks_loader_pace_scan(struct rocks_loader *loader, size_t size)
-{
-    if (must_pause(&loader->scanning, &loader->is_hurried, size)) {
-        pause_work(loader, &loader->scanning, false);
-    }
-}
-
-void rocks_loader_note_work(struct rocks_loader *loader, uint64_t reads, uint64_t written)
-{
-    atomic_store_explicit(&loader->reads, reads, memory_order_relaxed);
-    atomic_store_explicit(&loader->written, written, memory_order_relaxed);
 }
 
 char *rocks_load(struct rocks_loader *loader,
@@ -434,12 +454,14 @@ char *rocks_load(struct rocks_loader *loader,
         static const char TEXT[] = "IO error: cannot remove db" FILE_NAME;
         return memcpy(heap_alloc_raw(sizeof TEXT), TEXT, sizeof TEXT);
     }
-    char *error = write_file(loader, operations, count);
+    struct flush flush = {.loader = loader,
+                          .job = {.pace = &loader->pace, .need = flush_need, .context = &flush}};
+    char *error = write_file(&flush, operations, count);
     if (error != NULL) {
         (void)unlink(loader->path); /* The disk may be full. */
         return error;
     }
-    read_into_cache(loader);
+    read_into_cache(&flush);
     note_file(loader, db, largest_row(operations, count));
     /* A failure leaves the file, for the next open. */
     return ingest_file(loader->path, db, overlaps(db, operations, count));

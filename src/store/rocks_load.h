@@ -1,14 +1,13 @@
-/* RocksDB below the table: sorted batches become files, and background work is paced.
+/* Writes sorted batches as RocksDB files, and decides how urgent flushes and compactions are.
  *
- * Internal to store/rocks*. Through RocksDB's memtable a flush is copied twice more, in one
- * burst, as compactions come; and all replicas have theirs at the same moment, since they apply the
- * same entries. So both work in short slices while clients are being served, unless they fall
- * behind (docs/decisions/0082-background-work-yields.md).
+ * Internal to store/rocks*. Through RocksDB's memtable, a flush would be copied twice more, and
+ * could not be paced (store/rocks_pace.h).
  */
 #ifndef Q_STORE_ROCKS_LOAD_H
 #define Q_STORE_ROCKS_LOAD_H
 
 #include "store/rocks_below_table.h"
+#include "store/rocks_pace.h"
 
 #include <rocksdb/c.h>
 
@@ -21,24 +20,20 @@ struct rocks_loader *rocks_loader_new(const char *directory,
                                       rocksdb_options_t *options,
                                       const struct rocks_settings *settings);
 void rocks_loader_free(struct rocks_loader *loader);
-/* While it is set, compactions are not paced. */
-atomic_bool *rocks_loader_hurry(struct rocks_loader *loader);
+struct rocks_pace *rocks_loader_pace(struct rocks_loader *loader);
 struct compaction_gate *rocks_loader_gate(struct rocks_loader *loader);
-
-/* Counts bytes that a background scan has read, and pauses it between slices. For one thread. */
-void rocks_loader_pace_scan(struct rocks_loader *loader, size_t size);
-
-/* See rocks_note_work. */
-void rocks_loader_note_work(struct rocks_loader *loader, uint64_t reads, uint64_t written);
 
 /* In any thread, before and after an ingestion of files that the loader has not written. As after a
  * start, compactions count as large until a later flush finds none of those in level 0. */
 void rocks_loader_set_ingesting(struct rocks_loader *loader, bool is_ingesting);
 /* In any thread: see rocks_level0_may_batch. */
-bool rocks_loader_may_batch(const struct rocks_loader *loader);
+bool rocks_loader_may_batch(struct rocks_loader *loader);
 
 /* Sets the pace of compactions by their backlog. Returns how many ms a flush may wait for them. */
 uint64_t rocks_loader_check_backlog(struct rocks_loader *loader, rocksdb_t *db, bool is_batching);
+/* In any thread: slows compactions down again once their backlog has shrunk, because the next flush
+ * may be far off. */
+void rocks_loader_relax(struct rocks_loader *loader, rocksdb_t *db, bool is_batching);
 /* Before each batch: checks the backlog until the batch need wait no longer. */
 void rocks_loader_throttle(struct rocks_loader *loader, rocksdb_t *db, bool is_batching);
 /* A batch as rocks_open_below_table wants it, atomically and durably. Returns NULL, or RocksDB's

@@ -7,24 +7,30 @@
 #define WRITE_BUFFER_COUNT 3
 #define OPEN_FILES_MAX     512
 #define BACKGROUND_JOBS    2 /* One flush and one compaction; rocks_load.c counts on that. */
-#define SYNC_EVERY_SIZE    ((uint64_t)256 * 1024)
+#define FILE_BUFFER_SIZE   ((uint64_t)256 * 1024)
 #define BLOOM_BITS         10
 #define INFO_LOG_SIZE      ((size_t)4 * 1024 * 1024)
 #define INFO_LOG_COUNT     2
 /* Index entries between restart points are delta-encoded, so more of them fit into the cache. */
 #define INDEX_RESTART_INTERVAL 8
 
+/* For options that the C API sets only from text. */
+static void set_from_text(rocksdb_options_t *options, const char *text)
+{
+    char *error = NULL;
+    rocksdb_get_options_from_string(options, text, options, &error);
+    Q_CHECK(error == NULL);
+}
+
 /* Hot rows are in the table, so data blocks that were read once must not evict indexes and filters:
- * those may have seven eighths of the cache. The C API sets that only from text. */
+ * those may have seven eighths of the cache. */
 static void set_block_cache(rocksdb_options_t *options, size_t size)
 {
     char text[128];
     (void)snprintf(
         text, sizeof text,
         "block_based_table_factory={block_cache={capacity=%zu;high_pri_pool_ratio=0.875}}", size);
-    char *error = NULL;
-    rocksdb_get_options_from_string(options, text, options, &error);
-    Q_CHECK(error == NULL);
+    set_from_text(options, text);
 }
 
 rocksdb_options_t *rocks_options_new(size_t cache_size)
@@ -38,8 +44,12 @@ rocksdb_options_t *rocks_options_new(size_t cache_size)
     /* Otherwise the last reader of a compacted file deletes it, and that is often the event loop.
      */
     rocksdb_options_set_avoid_unnecessary_blocking_io(options, 1);
-    /* Files reach the disk in small steps: a sync of the log must not queue behind a whole one. */
-    rocksdb_options_set_bytes_per_sync(options, SYNC_EVERY_SIZE);
+    /* A compaction hands each buffer to the disk, and waits for the one before it. Without that
+     * wait a sync of the log queues behind a whole file. RocksDB may write a buffer that is not
+     * full. */
+    rocksdb_options_set_writable_file_max_buffer_size(options, FILE_BUFFER_SIZE);
+    rocksdb_options_set_bytes_per_sync(options, FILE_BUFFER_SIZE / 2);
+    set_from_text(options, "strict_bytes_per_sync=true");
     rocksdb_options_set_write_buffer_size(options, WRITE_BUFFER_SIZE);
     rocksdb_options_set_max_write_buffer_number(options, WRITE_BUFFER_COUNT);
     rocksdb_options_set_compression(options, rocksdb_lz4_compression);

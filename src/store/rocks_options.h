@@ -1,4 +1,4 @@
-/* The options and properties of a database. Internal to store/rocks*. */
+/* The options of a database. Internal to store/rocks*. */
 #ifndef Q_STORE_ROCKS_OPTIONS_H
 #define Q_STORE_ROCKS_OPTIONS_H
 
@@ -19,18 +19,6 @@ static inline void rocks_set_option(rocksdb_t *db, const char *name, uint64_t nu
     char *error = NULL;
     rocksdb_set_options(db, 1, &name, &value, &error);
     rocksdb_free(error); /* Only the copy of the options in a file can fail. */
-}
-
-/* 0 if RocksDB does not know the property. */
-static inline uint64_t rocks_number(rocksdb_t *db, const char *property)
-{
-    uint64_t number = 0;
-    return rocksdb_property_int(db, property, &number) == 0 ? number : 0;
-}
-
-static inline bool rocks_is_compacting(rocksdb_t *db)
-{
-    return rocks_number(db, "rocksdb.num-running-compactions") > 0;
 }
 
 #endif

@@ -10,7 +10,6 @@
 
 #include <pthread.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 #define FILE_NAME "/GARBAGE"
 
@@ -33,7 +32,7 @@
 
 struct reclaimer {
     rocksdb_t *db;              /* Borrowed. */
-    atomic_bool *is_hurried;    /* Borrowed. */
+    struct rocks_pace *pace;    /* Borrowed. */
     pthread_mutex_t lock;       /* Of `garbage` and its file. */
     pthread_mutex_t compacting; /* Held while a range is chosen and compacted. */
     struct dead_bytes garbage;
@@ -181,23 +180,15 @@ static struct dead_range choose(const struct reclaimer *reclaimer,
     return chosen;
 }
 
-static double property_in(const char *text, const char *name)
-{
-    const char *at = text != NULL ? strstr(text, name) : NULL;
-    return at != NULL ? strtod(at + strlen(name), NULL) : 0;
-}
-
 /* A compaction writes at most what is alive before it frees anything. */
 static bool fits(const struct reclaimer *reclaimer, uint64_t garbage)
 {
     if (reclaimer->order.free >= reclaimer->order.need) {
         return true;
     }
-    char *text = rocksdb_property_value(reclaimer->db, "rocksdb.aggregated-table-properties");
-    const double raw = property_in(text, "raw key size=") + property_in(text, "raw value size=");
-    rocksdb_free(text);
+    const double raw = (double)rocks_raw_size(reclaimer->db);
     const double alive = raw > (double)garbage ? 1 - (double)garbage / raw : 0;
-    const double size = (double)rocks_number(reclaimer->db, "rocksdb.live-sst-files-size");
+    const double size = (double)rocks_number(reclaimer->db, ROCKS_LIVE_SIZE);
     const double margin = 0.1; /* For the error of the estimate. */
     return size * (alive + margin) + (double)FREE_MIN < (double)reclaimer->order.free;
 }
@@ -210,7 +201,6 @@ static void compact(struct reclaimer *reclaimer, struct dead_range range)
     rocksdb_compactoptions_set_bottommost_level_compaction(options, BOTTOMMOST_FORCE_OPTIMIZED);
     rocksdb_compact_range_opt(reclaimer->db, options, (const char *)bounds.from, sizeof bounds.from,
                               (const char *)bounds.to, sizeof bounds.to);
-    atomic_store(reclaimer->is_hurried, false);
     rocksdb_compactoptions_destroy(options);
     if (atomic_load(&reclaimer->is_closing)) {
         return; /* It was cut short. */
@@ -249,9 +239,6 @@ static void *run(void *context)
     }
     dead_bytes_deinit(&garbage);
     if (best.size >= size_min(reclaimer->order) && fits(reclaimer, best.size)) {
-        if (reclaimer->order.is_eager) {
-            atomic_store(reclaimer->is_hurried, true);
-        }
         compact(reclaimer, best);
     }
     Q_CHECK(pthread_mutex_unlock(&reclaimer->compacting) == 0);
@@ -268,13 +255,13 @@ static void join(struct reclaimer *reclaimer)
 
 /* ---- what others call ---- */
 
-struct reclaimer *reclaimer_new(const char *directory, rocksdb_t *db, atomic_bool *is_hurried)
+struct reclaimer *reclaimer_new(const char *directory, rocksdb_t *db, struct rocks_pace *pace)
 {
     const size_t path_size = strlen(directory) + sizeof FILE_NAME;
     struct reclaimer *reclaimer = heap_alloc(sizeof *reclaimer + path_size);
     (void)snprintf(reclaimer->path, path_size, "%s" FILE_NAME, directory);
     reclaimer->db = db;
-    reclaimer->is_hurried = is_hurried;
+    reclaimer->pace = pace;
     Q_CHECK(pthread_mutex_init(&reclaimer->lock, NULL) == 0);
     Q_CHECK(pthread_mutex_init(&reclaimer->compacting, NULL) == 0);
     dead_bytes_load(&reclaimer->garbage, reclaimer->path);
@@ -301,18 +288,18 @@ void reclaimer_free(struct reclaimer *reclaimer)
 bool reclaimer_purge(struct reclaimer *reclaimer, struct bytes from, struct bytes to, uint64_t free)
 {
     /* Only rows outside of the range are written again. */
-    const uint64_t all = rocks_number(reclaimer->db, "rocksdb.live-sst-files-size");
+    const uint64_t all = rocks_number(reclaimer->db, ROCKS_LIVE_SIZE);
     const uint64_t dead = reclaimer_size_of(reclaimer, from, to);
     const uint64_t alive = all > dead ? all - dead : 0;
     if (free < alive + FREE_MIN && free < 2 * ROCKS_COMPACTION_SIZE_MAX) {
         return false;
     }
-    atomic_store(reclaimer->is_hurried, true); /* For a compaction that holds the lock. */
+    rocks_pace_set_reason(reclaimer->pace, PACE_FOR_INGESTION, true);
     Q_CHECK(pthread_mutex_lock(&reclaimer->compacting) == 0);
-    atomic_store(reclaimer->is_hurried, true);
     compact(reclaimer,
             (struct dead_range){dead_bytes_prefix_of(from), dead_bytes_prefix_of(to), UINT64_MAX});
     Q_CHECK(pthread_mutex_unlock(&reclaimer->compacting) == 0);
+    rocks_pace_set_reason(reclaimer->pace, PACE_FOR_INGESTION, false);
     return true;
 }
 
@@ -322,7 +309,7 @@ struct rocks_usage reclaimer_usage(struct reclaimer *reclaimer)
     const uint64_t garbage = dead_bytes_size(&reclaimer->garbage);
     Q_CHECK(pthread_mutex_unlock(&reclaimer->lock) == 0);
     return (struct rocks_usage){
-        .size = rocks_number(reclaimer->db, "rocksdb.live-sst-files-size"),
+        .size = rocks_number(reclaimer->db, ROCKS_LIVE_SIZE),
         .garbage = garbage,
         .is_batching = reclaimer_is_batching(reclaimer),
         .reclaims = atomic_load(&reclaimer->reclaims),
@@ -337,6 +324,7 @@ bool reclaimer_is_batching(const struct reclaimer *reclaimer)
 
 void reclaimer_run(struct reclaimer *reclaimer, struct reclaim_order order)
 {
+    rocks_pace_set_reason(reclaimer->pace, PACE_FOR_SPACE, order.needs_space);
     if (reclaimer->has_thread && atomic_load(&reclaimer->is_done)) {
         join(reclaimer);
     }

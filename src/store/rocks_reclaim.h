@@ -2,16 +2,16 @@
 #ifndef Q_STORE_ROCKS_RECLAIM_H
 #define Q_STORE_ROCKS_RECLAIM_H
 
+#include "store/rocks_pace.h"
 #include "store/rocks_space.h"
 
 #include <rocksdb/c.h>
-#include <stdatomic.h>
 
 struct reclaimer;
 
-/* `db` and `is_hurried` are borrowed; the latter is set while a compaction is not to be paced. The
- * caller owns the result, and frees it before the database is closed. */
-struct reclaimer *reclaimer_new(const char *directory, rocksdb_t *db, atomic_bool *is_hurried);
+/* `db` and `pace` are borrowed. The caller owns the result, and frees it before the database is
+ * closed. */
+struct reclaimer *reclaimer_new(const char *directory, rocksdb_t *db, struct rocks_pace *pace);
 /* Ends the compaction under way. NULL is fine. */
 void reclaimer_free(struct reclaimer *reclaimer);
 

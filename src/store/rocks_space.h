@@ -33,6 +33,7 @@ uint64_t rocks_size_of(struct engine *engine, struct bytes from, struct bytes to
 
 struct reclaim_order {
     bool is_eager;    /* A little garbage is worth it: the node is idle, or space is needed. */
+    bool needs_space; /* Compactions are not paced. */
     bool is_batching; /* Level 0 collects more flushes, which trades space for fewer writes. */
     uint64_t free;    /* Bytes of the disk that a compaction may use. */
     uint64_t need;    /* Bytes that any compaction is content with. */
@@ -41,8 +42,12 @@ struct reclaim_order {
  * free, RocksDB begins no compaction of its own: one that hits a full disk stops the engine. */
 void rocks_reclaim(struct engine *engine, struct reclaim_order order);
 
-/* How many rows the owner has read, and how many bytes it has written, since any start. Flushes and
- * compactions slow down while these rise, as far as they can without falling behind. */
-void rocks_note_work(struct engine *engine, uint64_t reads, uint64_t written);
+/* What the store's background threads yield to. Clients are being served while the counts rise. */
+struct rocks_foreground {
+    uint64_t reads;        /* Rows that the owner has read, since any start. */
+    uint64_t written;      /* Bytes that it has written. */
+    unsigned disk_percent; /* The node's allowance (base/disk_allowance.h). */
+};
+void rocks_note_foreground(struct engine *engine, struct rocks_foreground foreground);
 
 #endif

@@ -112,6 +112,23 @@ static void fill_level_0(struct scene *scene, uint64_t files)
     }
 }
 
+TEST(compactions_are_urgent_only_until_their_backlog_is_gone)
+{
+    struct scene scene;
+    temporary_directory_make(&scene.directory);
+    scene_open(&scene);
+    const struct rocks_pace *pace = rocks_loader_pace(scene.loader);
+    fill_level_0(&scene, 7);
+    EXPECT(rocks_loader_check_backlog(scene.loader, scene.db, false) == 0);
+    rocks_loader_relax(scene.loader, scene.db, false);
+    EXPECT(rocks_pace_is_urgent(pace));
+    rocksdb_compact_range(scene.db, NULL, 0, NULL, 0);
+    rocks_loader_relax(scene.loader, scene.db, false);
+    EXPECT(!rocks_pace_is_urgent(pace));
+    scene_close(&scene);
+    temporary_directory_remove(&scene.directory);
+}
+
 /* Compacts level 0, and returns what the gate was told. */
 static uint64_t estimate_of_compaction(struct scene *scene)
 {
@@ -160,5 +177,6 @@ TEST(a_compaction_is_large_while_level_0_has_files_that_the_loader_has_not_writt
 }
 
 TEST_MAIN(CASE(a_flush_that_blocks_the_event_loop_waits_only_briefly_for_a_crowded_level_0),
+          CASE(compactions_are_urgent_only_until_their_backlog_is_gone),
           CASE(the_estimate_of_a_compaction_counts_the_keys_of_all_files_and_its_output),
           CASE(a_compaction_is_large_while_level_0_has_files_that_the_loader_has_not_written))
