@@ -70,6 +70,9 @@ static void print_table(const struct server *server, struct buf *out)
                    (double)stats.stalls);
     metrics_number(out, "quorate_storage_seeks_total", "counter", "Seeks of scans.",
                    (double)stats.seeks);
+    metrics_number(out, "quorate_storage_scanned_rows_total", "counter",
+                   "Rows that scans have returned, or that were read from a snapshot.",
+                   (double)stats.rows);
     metrics_number(out, "quorate_storage_skipped_rows_total", "counter",
                    "Deleted rows that scans have stepped over.", (double)stats.skipped);
     const struct rocks_reads reads = rocks_reads_of_thread();

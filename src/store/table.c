@@ -581,6 +581,7 @@ static int table_get_at(struct engine *engine,
                         struct engine_value *out_value)
 {
     struct table *table = table_of(engine);
+    table->scans.rows++;
     struct engine_value found;
     const int err = table_snapshot_get(snapshot, key, &found);
     if (err != Q_OK) {
@@ -671,6 +672,7 @@ struct table_stats table_stats(const struct engine *engine)
     const struct table *table = (const void *)engine;
     struct table_stats stats = table->stats;
     stats.seeks = table->scans.seeks;
+    stats.rows = table->scans.rows;
     stats.skipped = table->scans.skipped;
     stats.memory =
         table->cache.rows_size + row_cache_hash_size(&table->cache) + layer_sizes_of(table).rest;

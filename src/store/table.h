@@ -53,6 +53,7 @@ struct table_stats {
     uint64_t flushes; /* Of layers. */
     uint64_t stalls;  /* Times that writes had to wait for the flusher. */
     uint64_t seeks;   /* By scans. */
+    uint64_t rows;    /* Live rows of scans, and gets at a snapshot. */
     uint64_t skipped; /* Deleted rows that scans have stepped over. */
     size_t unflushed; /* Bytes of keys and values. */
     size_t freed;     /* A guess of the bytes that the writes to the active layer make obsolete. */

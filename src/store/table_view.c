@@ -280,6 +280,7 @@ bool table_iterator_next(struct engine_iterator *iterator)
     bool is_live = false;
     while (step(iterator, &is_live)) {
         if (is_live) {
+            iterator->snapshot->scans->rows++;
             gap_scan_reach(&iterator->scan, iterator->key);
             return true;
         }

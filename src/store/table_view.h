@@ -18,6 +18,7 @@ struct table_scans {
     struct gaps gaps_below;
     bool ignores_gaps; /* The engine below is being written directly. */
     uint64_t seeks;
+    uint64_t rows;    /* Live rows of scans, and gets at a snapshot. */
     uint64_t skipped; /* Deleted rows, in the layers and below. */
 };
 
