@@ -2,70 +2,28 @@
 # takes: 30 s
 """The storage engine's work grows linearly with the data, whatever its shape.
 
-Each workload runs on a new node at one and ten times its size. The write-back cache is small, so
-most rows and deletions reach RocksDB. A workload is a generator: the part after its `yield` is
-measured, by the node's counters.
+Each workload runs on a new node at one and ten times its size. A workload is a generator: the part
+after its `yield` is measured. command_work_test.py counts the families of commands.
 """
 import functools
 import random
 import time
 
-from harness import (LONG, QUORATE, Error, Resp, Serve, case, encode, equal, expect, http_get,
-                     main, note, run, wait_until)
+from harness import case, equal, expect, main, note, wait_until
+from storage_work import DAY_MS, GROWTH_MAX, LIMIT_S, SIZE, counted_node, steps_of
 
-SIZE = 10000 if LONG else 1500
-GROWTH_MAX = 13
 READ_FACTOR_MAX = 2.5
-LIMIT_S = 200
-BATCH = 500
-DAY_MS = 86400 * 1000
 VALUE_SIZE = 200
 FIELDS = 50
-COUNTERS = {"seeks": ("storage_seeks",), "skipped": ("storage_skipped_rows",),
-            "gets": ("table_hits", "table_misses"), "bytes": ("storage_loop_read_bytes",)}
-
-
-class Node:
-    def __init__(self, serve, client):
-        self.serve = serve
-        self.client = client
-
-    def send(self, commands):
-        commands = list(commands)
-        for start in range(0, len(commands), BATCH):
-            batch = commands[start:start + BATCH]
-            self.client.send(b"".join(encode(*words) for words in batch))
-            for words in batch:
-                reply = self.client.read()
-                expect(not isinstance(reply, Error), f"{words[:2]}: {reply}")
-
-    def metric(self, name):
-        lines = http_get(self.serve.http(1), "/metrics")[2].decode().splitlines()
-        return next(int(float(line.split()[1])) for line in lines
-                    if line.startswith(f"quorate_{name} "))
-
-    def work(self):
-        return {kind: sum(self.metric(f"{name}_total") for name in names)
-                for kind, names in COUNTERS.items()}
-
-    def tool(self, *words):
-        code, _, errors = run([QUORATE, *words, "--http", f"127.0.0.1:{self.serve.http(1)}"],
-                              limit_s=LIMIT_S)
-        equal(code, 0, errors)
 
 
 def measure(workload, size):
-    options = ["--shards", 1, "--table-memory", "1M", "--checksum-every-ms", 0,
-               "--request-timeout-ms", 60000]
-    with Serve(1, options) as serve:
-        serve.start_all()
-        with Resp(serve.resp(1), limit_s=LIMIT_S) as client:
-            node = Node(serve, client)
-            steps = workload(node, size)
-            next(steps)
-            before = node.work()
-            next(steps, None)
-            work = {kind: count - before[kind] for kind, count in node.work().items()}
+    with counted_node() as node:
+        steps = workload(node, size)
+        next(steps)
+        before = node.work()
+        next(steps, None)
+        work = node.work_since(before)
     note(f"{size} rows: {work}")
     return work
 
@@ -77,7 +35,7 @@ def linear(what, reads_values_once=False):
         @case(f"{what}: ten times the data is at most {GROWTH_MAX} times the work")
         def check():
             small, large = measure(workload, SIZE), measure(workload, 10 * SIZE)
-            steps = [work["seeks"] + work["skipped"] + work["gets"] for work in (small, large)]
+            steps = [steps_of(small), steps_of(large)]
             expect(0 < steps[1] <= GROWTH_MAX * max(steps[0], 2 * SIZE), f"steps: {steps}")
             if reads_values_once:
                 factor = large["bytes"] / (10 * SIZE * VALUE_SIZE)
@@ -148,9 +106,7 @@ def deleted(node, size):
 
 @linear("leaderless keys that expire at one time")
 def leaderless_deadlines(node, size):
-    node.tool("keyspace", "create", "loose", "--number", 1, "--engine", "leaderless",
-              "--shards", 1, "--rf", 1)
-    node.client.ok("SELECT", 1)
+    node.use_leaderless()
     due = now_ms() + 1000 + size // 10
     node.send(("SET", n, 1, "PXAT", due) for n in range(size))
     yield
