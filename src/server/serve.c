@@ -5,6 +5,7 @@
 #include "base/os/log.h"
 #include "cli/cli_tls.h"
 #include "compat/common/server/profile.h"
+#include "db/script/sandbox.h"
 #include "server/allocator.h"
 #include "server/commands/commands.h"
 #include "server/config/unused_settings.h"
@@ -233,6 +234,14 @@ static void restore_process_name(void)
 
 static int run(struct invocation *invocation, const struct config *config)
 {
+    const char *mismatch = sandbox_lua_mismatch();
+    if (mismatch != NULL) {
+        (void)fprintf(stderr,
+                      "quorate serve: the linked Lua lays out its %s differently from Lua 5.1.5; "
+                      "build Quorate with an unmodified Lua 5.1.5\n",
+                      mismatch);
+        return EXIT_ERROR;
+    }
     invocation->data_directory = config->data_directory;
     /* Until the node handles them, and while it waits for space, they must not end it. */
     (void)signal(SIGHUP, SIG_IGN);

@@ -500,6 +500,21 @@ static void run_until_stopped(struct sandbox *sandbox)
     }
 }
 
+const char *sandbox_lua_mismatch(void)
+{
+    lua_State *lua = luaL_newstate();
+    Q_CHECK(lua != NULL);
+    const char *mismatch = NULL;
+    if (!interning_fits(lua)) {
+        mismatch = "strings";
+    } else if (!constants_fit(lua)) {
+        mismatch = "functions and tables";
+    } else {
+        lua_close(lua); /* A failed check may have damaged the state. */
+    }
+    return mismatch;
+}
+
 struct sandbox *sandbox_new(const struct script_limits *limits)
 {
     struct sandbox *sandbox = heap_alloc(sizeof *sandbox);

@@ -97,6 +97,9 @@ struct script_run {
     struct script_usage *usage;
 };
 
+/* Names the structures of the linked Lua that differ from lua_layouts.h; NULL if all match. A
+ * mismatch would abort the first script, so a server asks before it starts. */
+const char *sandbox_lua_mismatch(void);
 /* The caller owns the result. */
 struct sandbox *sandbox_new(const struct script_limits *limits);
 /* NULL is fine. */
