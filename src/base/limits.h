@@ -30,6 +30,8 @@
 #define INLINE_SIZE_MAX     ((size_t)64 * 1024)        /* An inline command, as Redis. */
 /* 2^32 bits, as in Redis. Only the bit commands take a string past VALUE_SIZE_MAX. */
 #define BITMAP_SIZE_MAX ((size_t)512 * 1024 * 1024)
+/* A large bitmap is stored, backed up and imported in chunks of this size. */
+#define BITMAP_CHUNK_SIZE ((size_t)4096)
 /* As many arguments as release 0.1.0 decodes. Also the limit in leaderless keyspaces, where each
  * key is a request of its own, and the least that a memory budget allows. */
 #define REQUEST_ARGS_FEW ((size_t)1 << 16)

@@ -15,8 +15,6 @@
 #define PART_COUNT_MAX 1000
 /* Where the source does not tell, elements are thought to be so large. */
 #define ELEMENT_SIZE 1024
-/* A large bitmap is passed on in pieces of the size of a stored chunk. */
-#define PIECE_SIZE ((size_t)4096)
 /* What HPEXPIRETIME says of a field that has expired or was removed meanwhile. */
 #define FIELD_IS_GONE (-2)
 
@@ -443,9 +441,9 @@ static int read_bitmap(struct redis *redis,
         result = ask_about(redis, words, 4, &is_there);
         const struct bytes range =
             result == Q_OK && is_there ? redis_reply(redis)->bytes : bytes_of(NULL, 0);
-        for (size_t at = 0; at < range.size && result == Q_OK; at += PIECE_SIZE) {
+        for (size_t at = 0; at < range.size && result == Q_OK; at += BITMAP_CHUNK_SIZE) {
             const struct bytes piece =
-                bytes_of(range.data + at, min_u64(range.size - at, PIECE_SIZE));
+                bytes_of(range.data + at, min_u64(range.size - at, BITMAP_CHUNK_SIZE));
             result =
                 bytes_are_zero(piece) ? Q_OK : take_piece(redis, sink, &bitmap, from + at, piece);
         }

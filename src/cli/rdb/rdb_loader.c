@@ -135,8 +135,7 @@ static int take_item(void *context, const struct rdb_item *item)
             return Q_ETOOBIG;
         }
         /* The key was begun as a string, before its size was known. */
-        restore_writer_begin_key(&loading->writer, RECORD_BITMAP, buf_bytes(&loading->input.key),
-                                 loading->expires_ms);
+        loading->writer.parts.kind = RECORD_BITMAP;
     }
     const int err = rdb_parts_take(&loading->parts, item, &part);
     if (err == Q_EIO) {

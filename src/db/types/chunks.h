@@ -8,7 +8,7 @@
 
 #include "db/collection/collection.h"
 
-#define CHUNK_SIZE ((size_t)4096)
+#define CHUNK_SIZE BITMAP_CHUNK_SIZE
 
 struct chunks {
     /* Opened by the caller, with the tag VALUE_STRING_TREE; the rest is zero at first. */

@@ -30,10 +30,8 @@ enum rdb_item_kind {
     RDB_ITEM_PIECE /* Of a string above rdb_reader.split_above. */
 };
 
-#define RDB_PIECE_SIZE ((size_t)4096)
-
 /* The first piece of a string is empty, and its offset is the string's size. The others follow in
- * order, each of RDB_PIECE_SIZE bytes except the last. */
+ * order, each of BITMAP_CHUNK_SIZE bytes except the last. */
 struct rdb_piece {
     uint64_t offset;
     struct bytes bytes;

@@ -8,6 +8,7 @@
  *   111DDDDD LLLLLLLL DDDDDDDD  repeat L + 9 bytes from D + 1 bytes back
  */
 #include "base/err.h"
+#include "base/limits.h"
 #include "base/min_max.h"
 #include "wire/rdb/private.h"
 
@@ -15,7 +16,7 @@
 #define LENGTH_SHIFT 5
 #define LONG_REPEAT  7
 
-_Static_assert(HISTORY_SIZE % RDB_PIECE_SIZE == 0, "a piece does not wrap around the history");
+_Static_assert(HISTORY_SIZE % BITMAP_CHUNK_SIZE == 0, "a piece does not wrap around the history");
 
 struct decoder {
     struct rdb_reader *reader;
@@ -23,7 +24,7 @@ struct decoder {
     struct reader input; /* The rest of `block`. */
     uint64_t size;       /* Of the whole output. */
     uint64_t written;
-    uint8_t block[RDB_PIECE_SIZE];
+    uint8_t block[BITMAP_CHUNK_SIZE];
     uint8_t history[HISTORY_SIZE]; /* A ring of the latest output. */
 };
 
@@ -62,8 +63,8 @@ static void put_bytes(struct decoder *decoder, size_t length, size_t distance)
     for (uint64_t at = decoder->written; at < end; at++) {
         decoder->history[at % HISTORY_SIZE] =
             distance > 0 ? decoder->history[(at - distance) % HISTORY_SIZE] : take_byte(decoder);
-        if ((at + 1) % RDB_PIECE_SIZE == 0 || at + 1 == decoder->size) {
-            const uint64_t offset = at - at % RDB_PIECE_SIZE;
+        if ((at + 1) % BITMAP_CHUNK_SIZE == 0 || at + 1 == decoder->size) {
+            const uint64_t offset = at - at % BITMAP_CHUNK_SIZE;
             emit(decoder->reader, offset,
                  bytes_of(decoder->history + offset % HISTORY_SIZE, at + 1 - offset));
         }
