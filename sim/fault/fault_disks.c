@@ -71,7 +71,7 @@ void fault_disk_read(struct world *world)
     struct host *host = fault_pick_host(world);
     if (host != NULL) {
         host->reads = (enum read_failure)prng_between(&world->prng, 1, READ_FAILURES - 1);
-        host_crash(host, prng_chance(&world->prng, 1, 2),
-                   prng_between(&world->prng, 10, 2000) * MILLISECOND);
+        const uint64_t down_us = prng_between(&world->prng, 10, 2000) * MILLISECOND;
+        host_crash(host, prng_chance(&world->prng, 1, 2), down_us);
     }
 }
