@@ -58,23 +58,22 @@ LONG_LIMIT_S = 7200
 # Unit tests below these folders, or that use these calls, depend on real time and must not starve.
 REAL_TIME_UNITS = ("unit_net_", "unit_server_", "unit_client_", "unit_cli_")
 REAL_TIME_CALLS = re.compile(r"harness/child\.h|base/os/clock\.h|\b(usleep|nanosleep|alarm)\(")
-# Only the long run has these under the sanitizers. They spend their time in the simulator, in
-# protocol cores that allocate nothing, or in sweeps that repeat one scenario thousands of times.
+# Only the long run has these under the sanitizers. They spend their time in the simulator's own
+# code, or in protocol cores that allocate nothing.
 UNSANITIZED_UNITS = re.compile(r"unit_sim_(check_history_linear|crash_crash|fault_damage"
-                               r"|fault_(faults|refounding|split_brain)|history_random"
-                               r"|operator_operator|run_campaign)$"
+                               r"|fault_faults|history_random|operator_operator)$"
                                r"|unit_core_(.*_random|leaderless_.*_search"
-                               r"|cluster_boot_(boot|known_cluster))$"
-                               r"|unit_.*_(nth_failure|flip|wal_recovery|moves_departed|time_lead"
-                               r"|repair_transfer|rebalance_resharding|rebalance_slow_disk)$")
+                               r"|cluster_boot_(boot|known_cluster))$")
 # Freed memory is reused sooner than in the long run, which saves a third of the page faults.
 SHORT_ASAN_OPTIONS = "quarantine_size_mb=32:allocator_release_to_os_interval_ms=-1"
-# The check for uses of a returned stack frame adds half to the time of tests that only compute, so
-# they have it only in the long run.
-NO_RETURNED_FRAMES = "detect_stack_use_after_return=0"
+# ASan's check for uses of a returned stack frame nearly doubles the time of these sweeps, so they
+# have it only in the long run. They start first.
+SWEEP_UNITS = re.compile(r"nth_failure|_flip|out_of_memory|wal_recovery|moves_departed|raft_fence"
+                         r"|cross_shard_steps|node_random|sim_dialect_run")
+LONG_ONLY = "only in the long run"  # The reason that such a case gives for its skip.
 # The long run repeats these with transactions across shards.
 SHARDED_SCRIPTS = ("applications_test.py", "commands_vs_redis_test.py")
-RECENT_SEEDS = 10
+RECENT_SEEDS = 20
 NEW_SEEDS = 5000
 NEW_DIALECT_SEEDS = 1000
 # In the order of the simulator's option `dialect`, from 1.
@@ -398,11 +397,12 @@ def unit_suites(debug, release):
         asan_options = [ENVIRONMENT["ASAN_OPTIONS"]]
         if not is_full:
             asan_options.append(SHORT_ASAN_OPTIONS)
-            if not is_real_time:
-                asan_options.append(NO_RETURNED_FRAMES)
+            if SWEEP_UNITS.search(name):
+                asan_options.append("detect_stack_use_after_return=0")
         yield Suite("unit", name, [f"build/{built.name}/tests/test_{name}"], judge_tap,
                     LONG_LIMIT_S if is_full else limit_s,
-                    Lane.FOREGROUND if is_real_time else Lane.BACKGROUND, needs=built,
+                    Lane.FOREGROUND if is_real_time else Lane.BACKGROUND,
+                    takes_s=1 if SWEEP_UNITS.search(name) else 0, needs=built,
                     environment={"ASAN_OPTIONS": ":".join(asan_options)})
 
 
@@ -421,8 +421,8 @@ def dialect_sim_suites(sim: str, first_new: int) -> list[Suite]:
 
 def sim_suites(is_quick, is_long, debug):
     sim = "build/release/quorate-sim"
-    seeds = 1000 if is_long else 50
-    # Fifty seeds do not get everywhere; a thousand must.
+    seeds = 1000 if is_long else 100
+    # A hundred seeds do not get everywhere; a thousand must.
     required = ["--require-marks", "--require-pairs"] if is_long else []
     yield Suite("sim", f"{seeds} seeds", [sim, "--seeds", seeds, "--jobs", JOBS, *required],
                 judge_sim(0), LONG_LIMIT_S, takes_s=seeds / 2)
@@ -446,9 +446,9 @@ def sim_suites(is_quick, is_long, debug):
                     ["bash", "-c", recent], judge_sim(0), takes_s=20)
     yield Suite("sim", "every pattern of links of 3 nodes, silent and reset",
                 [sim, "--partitions", "3", "--seeds", 2 * 192, "--jobs", JOBS], judge_sim(0),
-                takes_s=30, is_long_only=True)
+                takes_s=30)
     yield Suite("sim", f"{CRASH_STATES_WANTED} crash states of a node, and more",
-                [sim, "--crash-states", "--jobs", JOBS, "--limit", 3000 if is_long else 500],
+                [sim, "--crash-states", "--jobs", JOBS, "--limit", 3000 if is_long else 700],
                 judge_crash_states, takes_s=30)
     yield Suite("sim", "a dropped acknowledged write is noticed", [sim, "--plant-selftest"],
                 judge_sim(1))
@@ -462,7 +462,7 @@ def sim_suites(is_quick, is_long, debug):
         yield Suite("sim", PLANT_SAMPLE,
                     ["scripts/sim_plants.py", "--tap", "--sample", "--no-build", "--seeds", 200,
                      "--jobs", 1], judge_tap)
-        count = 30 if is_long else 3
+        count = 30 if is_long else 5
         yield Suite("sim", f"{count} seeds under ASan and UBSan",
                     ["build/debug/quorate-sim", "--start", 2000, "--seeds", count, "--jobs", JOBS],
                     judge_sim(0), needs=debug)
@@ -521,7 +521,7 @@ def script_suites(group, is_long):
 
 def skipped(suite: Suite) -> Suite:
     return Suite(suite.group, suite.name,
-                 ["echo", "ok 1 - all its cases # SKIP only in the long run"], judge_tap,
+                 ["echo", f"ok 1 - all its cases # SKIP {LONG_ONLY}"], judge_tap,
                  SCRIPT_LIMIT_S, Lane.FOREGROUND)
 
 
@@ -586,6 +586,16 @@ def cause_of(case: Case) -> list[str]:
     return [*lines[:SUMMARY_END_LINES], "...", *lines[-SUMMARY_END_LINES:]]
 
 
+def print_skips(suites: list[Suite]) -> None:
+    skips = [(suite, case) for suite in suites for case in suite.cases if case.status == "skipped"]
+    unable = [(suite, case) for suite, case in skips if case.why != LONG_ONLY]
+    if skips:
+        print(f"\nskipped: {len(skips) - len(unable)} left to the long run, "
+              f"{len(unable)} could not run")
+    for suite, case in unable:
+        print(f"could not run: {suite.group}: {suite.name}: {case.name}: {case.why}")
+
+
 def summary(suites, seconds):
     print("\nseconds      CPU  cases  suite")
     for suite in sorted(suites, key=lambda suite: -suite.seconds):
@@ -600,6 +610,7 @@ def summary(suites, seconds):
               f"{sum(len(suite.cases) for suite in own):5}  {group}")
     print(f"{seconds:7.1f}  {sum(suite.cpu_seconds for suite in suites):7.1f}  "
           f"{sum(len(suite.cases) for suite in suites):5}  the whole run")
+    print_skips(suites)
     # Once more and last, where it is seen when only the end of the output is.
     for suite in suites:
         for case in suite.cases:

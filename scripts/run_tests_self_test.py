@@ -113,6 +113,10 @@ CASES = [
     ("the summary keeps both ends of a long cause",
      lambda: [line.split()[-1] for line in end_of_summary("echo not ok; seq -f '# %g' 50")[1:-1]],
      [*map(str, range(1, 11)), "...", *map(str, range(41, 51))]),
+    ("the summary tells cases left to the long run from those that could not run",
+     lambda: end_of_summary("echo 'ok 1 - a # SKIP no root'; "
+                            "echo 'ok 2 - b # SKIP only in the long run'")[-3:-1],
+     ["skipped: 1 left to the long run, 1 could not run", "could not run: self: tap: a: no root"]),
     ("a suite waits for the build that it needs", lambda: after_build("true"), ["passed"] * 2),
     ("a suite whose build failed has failed", lambda: after_build("false"), ["failed"] * 2),
     ("nothing runs after a failed set-up",

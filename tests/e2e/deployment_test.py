@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-# takes: 10 s
+# takes: 60 s
 """The documented deployments, on hosts that are namespaces: the deployment guide, and the settings
 of the compose file and of the Kubernetes manifest. No systemd, container engine or kubelet runs
 here; package_test.py and tests/dialects/image_test.py have the first two.
@@ -57,7 +57,7 @@ def stand_in_package():
     return package
 
 
-@case("the deployment guide works word for word, and loses no acknowledged write", long_only=True)
+@case("the deployment guide works word for word, and loses no acknowledged write")
 def guide():
     with Network(HOSTS) as network:
         network.workstation.add_script("apt-get", APT_GET)

@@ -112,7 +112,7 @@ def wrong_usage():
     expect("heartbeat_ms" in error, error)
 
 
-@case("telling what happens does not change what happens", long_only=True)
+@case("telling what happens does not change what happens")
 def verbose():
     one = ("--seed", 12, "--set", "shards=1")
     _, quiet, _ = run(SIM, *one)
