@@ -9,6 +9,7 @@ import threading
 import time
 
 from chaos import Cluster, Process, expect, harness, kill_pid, note, run, wait_until
+from settling import is_settled
 
 FOUNDERS = (1, 2, 3)
 PLACES = 6  # The last one is where a replacement starts.
@@ -184,23 +185,10 @@ def join(cluster, killer, place):
     killer.spared.discard(place)
 
 
-def is_placed(cluster, count):
-    """Every node's map: so many members, all normal, every shard where it is to be."""
-    for place in sorted(cluster.running):
-        found = cluster.map_at(place)
-        shards = found["shards"] + [found["map_group"]]
-        if len(found["nodes"]) != count or {each["state"] for each in found["nodes"]} != {"normal"}:
-            return False
-        if any(shard["replicas"] != shard["target"] for shard in shards):
-            return False
-        if any(len(shard["replicas"]) != 3 for shard in found["shards"]):
-            return False
-    return True
-
-
 def wait_placed(cluster, count):
     wait_for(cluster, min(cluster.running), f"{count} normal members, every shard in its place",
-             lambda: is_placed(cluster, count))
+             lambda: len(cluster.running) == count
+             and is_settled([cluster.http(place) for place in sorted(cluster.running)]))
 
 
 def leave(cluster, killer, place):

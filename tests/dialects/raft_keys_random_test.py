@@ -17,9 +17,10 @@ import re
 import shutil
 import time
 
-from random_run import is_settled, run_seeds
+from random_run import run_seeds
 from harness import (LONG, QUORATE, Process, case, equal, expect, http_get, main,
                      new_directory, wait_until)
+from settling import is_settled
 
 NODES = range(3)
 KEYS = ("a", "b")

@@ -19,7 +19,6 @@ QUORATE_TEST_SEEDS=N   the number of seeds
 QUORATE_TEST_JOBS=N    the number of seeds that run side by side
 QUORATE_TEST_REPLAY=N  only seed N, with its event log printed as it runs; or `--seed N`
 """
-import json
 import multiprocessing
 import multiprocessing.connection
 import os
@@ -102,23 +101,6 @@ class Run:
                    for offset in (0, PEER_PORT_OFFSET)):
                 return base
         raise AssertionError(f"no free block of ports from {first}")
-
-
-def is_settled(http_ports):
-    """Whether the nodes with these native HTTP ports are all the members, have the same map, and
-    no replica is moving. For `wait_until`, which repeats it when a port does not answer."""
-    versions = set()
-    for port in http_ports:
-        status, _, body = harness.http_get(port, "/v1/cluster")
-        if status != 200:
-            return False
-        cluster = json.loads(body)
-        versions.add(cluster["version"])
-        if [node["state"] for node in cluster["nodes"]] != ["normal"] * len(http_ports) or any(
-                sorted(group["replicas"]) != sorted(group["target"])
-                for group in (cluster["map_group"], *cluster["shards"])):
-            return False
-    return len(versions) == 1
 
 
 def _server_logs():

@@ -16,9 +16,10 @@ Liveness is checked by repeating a request, because a server may stall for secon
 import dataclasses
 import shutil
 
-from random_run import is_settled, run_seeds
+from random_run import run_seeds
 from harness import LONG, case, equal, expect, http_get, main, wait_until
 from ring_servers import NOT_ENOUGH, SERVERS, Ring, generate, replicas
+from settling import is_settled
 
 KEYS = (1, 2, 70, 130, 200, 201)
 NEEDED = {"ONE": 1, "QUORUM": 2}

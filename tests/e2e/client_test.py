@@ -10,6 +10,7 @@ import client_library as lib
 from client_library import Handle
 from harness import (QUORATE, ROOT, Dev, Resp, Serve, case, contains, equal, expect, limits_case,
                      main, note, record_limit, resp, run, wait_until)
+from settling import wait_settled
 
 dev = Dev(3)
 PREFIX = lib.install()
@@ -304,8 +305,7 @@ def idle():
         equal(db.increment("idle")[0], lib.OK)
         for node in dev.all_nodes():
             os.kill(dev.pid_of(node), signal.SIGKILL)
-        time.sleep(0.5)
-        wait_until(lambda: all(dev.is_ready(node) for node in dev.all_nodes()), 40, "all serve")
+        wait_settled(dev)
         equal(db.increment("idle")[0], lib.OK, db.error())  # It could not be sent again.
         equal(db.get("idle", level=lib.ALL), (lib.OK, b"2"), db.error())
 

@@ -21,6 +21,7 @@ import harness
 import node_packages
 from harness import Error, Resp, Serve, case, contains, equal, expect, main, need, note, run
 from harness import wait_until
+from settling import wait_settled
 
 try:
     import redis
@@ -34,7 +35,6 @@ ROUNDS = 5  # Of a measurement, while leaders keep changing.
 SHARDS = 8
 FOUNDERS = (1, 2, 3)
 PLACES = 5
-SETTLED_S = 3
 # What node-redis says of what it had sent to a node that leads nothing any more.
 DROPPED = "Disconnects client"
 PUBLIC = 3
@@ -91,19 +91,6 @@ class Cluster(Serve):
     def wait_agreed(self):
         return wait_until(self.leaders, 20, "all nodes name the same leaders")
 
-    def wait_settled(self):
-        """As wait_agreed, and leadership has not moved for a while: it goes back to those who are
-        meant to lead."""
-        seen = [None, 0.0]
-
-        def is_settled():
-            now = self.leaders()
-            if now is None or now != seen[0]:
-                seen[:] = [now, time.monotonic()]
-            return now is not None and time.monotonic() - seen[1] >= SETTLED_S
-        wait_until(is_settled, 40, "leadership stays where it is")
-        return seen[0]
-
     def wait_spread(self):
         """Until several nodes lead: redis-benchmark --cluster refuses a cluster of one leader."""
         wait_until(lambda: len({each[2][1] for each in self.slots(1)}) > 1, 40,
@@ -122,7 +109,7 @@ class Cluster(Serve):
             self.processes[node].send_signal(signal.SIGCONT)
         after = self.wait_agreed()
         expect(after != before, "the leaders have changed")
-        self.wait_settled()
+        wait_settled(self, balanced=True)
 
 
 def free_ports():
@@ -329,7 +316,7 @@ def share(client, listener, prefix, warm_up):
         if found[1] == 0 or cluster.role_changes() == changes:
             break
         note(f"{prefix}: leaders changed during the measurement")
-        time.sleep(2)
+        wait_settled(cluster, balanced=True)
     return found
 
 
@@ -395,7 +382,8 @@ def measure_before(group):
     it connected, so all start again if one changes meanwhile: a handover can come at any time."""
     listener, kinds = GROUPS[group]
     for _ in range(ROUNDS):
-        leader = cluster.wait_settled()[0][2]
+        wait_settled(cluster, balanced=True)
+        leader = cluster.wait_agreed()[0][2]
         changes = cluster.role_changes()
         follower = next(node for node in cluster.all_nodes() if cluster.resp(node) != leader)
         clients = [Measure(kind, group, cluster.port(follower, listener)) for kind in kinds]

@@ -8,6 +8,7 @@ import signal
 from harness import (QUORATE, Process, Resp, Serve, case, contains, equal, expect, http_get, main,
                      note, run, wait_until)
 from slow_link import SlowServe
+from settling import wait_settled
 
 LIMIT_S = 60
 SHORT_LOG = ["--log-keep-bytes", "256K", "--wal-segment-size", "1M"]
@@ -52,7 +53,7 @@ def check_refill(state, database, options=()):
         if database:
             equal(run(command(cluster, 1, "keyspace", "create", "loose", "--engine", "leaderless",
                               "--shards", 1, "--rf", 3, "--level", "quorum", "--number", 1))[0], 0)
-        cluster.wait_for_spare_node()
+        wait_settled(cluster, may_fail=1)
         shard = cluster.status(1)["shards"][database]
         behind, needed, writer = shard["replicas"]
         equal(may_stop(cluster, writer, behind, "--wait-s", LIMIT_S)[0], 0)

@@ -2,12 +2,12 @@
 # takes: 45 s
 # time limit: 600 s
 """A grown cluster's founder restarts empty, two clusters meet, and abandoned nodes start again."""
-import json
 import shutil
 import signal
 
 from harness import (LONG, QUORATE, Process, Serve, case, contains, equal, expect, http_get, main,
                      resp, run, settled, wait_until)
+from settling import wait_settled
 
 RACES = 20 if LONG else 1
 # On a busy machine the members may be stalled for longer than a founder on loopback waits.
@@ -37,16 +37,7 @@ class Grown(Serve):
         self.start(3)
         self.wait_ready([1, 2, 3])
         equal(tool(self, 1, "keyspace", "alter", "default", "--rf", "3")[0], 0)
-        self.wait_whole()
-
-    def wait_whole(self):
-        def is_whole():
-            page = json.loads(http_get(self.http(2), "/v1/cluster")[2])
-            groups = (page["map_group"], *page["shards"])
-            return len(page["nodes"]) == 3 and all(
-                len(group["replicas"]) == 3 and sorted(group["replicas"]) == sorted(group["target"])
-                for group in groups)
-        wait_until(is_whole, SETTLE_S, "every group has three replicas")
+        wait_settled(self)
 
     def expect_return(self, value):
         """Node 1 has been started empty. Taking its old place takes six seconds."""
@@ -113,7 +104,7 @@ def founder_returns():
             cluster.wipe(1)
             cluster.start(1, **PATIENT)
             cluster.expect_return(b"old")
-            cluster.wait_whole()
+            wait_settled(cluster)
 
 
 @case("a second cluster only reads once it has met the first, and stops when that is kept")

@@ -5,7 +5,7 @@ import socket
 import threading
 import time
 
-from harness import Serve, wait_until
+from harness import Serve
 
 CHUNK_SIZE = 32768
 PACKET_SIZE = 1500  # As with fair queueing, one packet does not wait for other connections.
@@ -87,7 +87,3 @@ class SlowServe(Serve):
 
     def bytes_sent(self):
         return sum(link.bytes for link in self.links.values())
-
-    def wait_for_spare_node(self):
-        wait_until(lambda: all(self.status(node)["may_fail"] == 1 for node in self.all_nodes()), 60,
-                   "every node says that one may fail")

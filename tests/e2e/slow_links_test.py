@@ -8,6 +8,7 @@ import time
 from harness import LONG, QUORATE, case, encode, equal, expect, main, note, wait_until
 from slow_link import SlowServe
 from tls_harness import Authority, TlsServe, context, must
+from settling import wait_settled
 
 SIZE = 16 << 20
 RATE = 100e6 / 8
@@ -29,7 +30,7 @@ def started():
     with Cluster(4, context(authority.ca, authority.pair("client")), options) as cluster:
         cluster.ca = authority.ca
         cluster.start_all()
-        cluster.wait_for_spare_node()
+        wait_settled(cluster, may_fail=1)
         cluster.limit(RATE, DELAY_S)
         yield cluster
 
@@ -50,7 +51,7 @@ def crosses_links(cluster, copies, what, size=SIZE):
     terms_before, bytes_before, began = terms(cluster), cluster.bytes_sent(), time.monotonic()
     yield
     took = time.monotonic() - began
-    cluster.wait_for_spare_node()
+    wait_settled(cluster, may_fail=1)
     sent = (cluster.bytes_sent() - bytes_before) / size
     note(f"{what}: {took:.2f} s, {sent:.2f} copies")
     equal(terms(cluster), terms_before, what)
@@ -75,7 +76,7 @@ def large_leaderless_value():
     with started() as cluster:
         cluster.admin(1, "keyspace", "create", "loose", "--engine", "leaderless", "--shards", 1,
                       "--rf", 3, "--level", "quorum", "--number", 1, "--value-size-max", SIZE)
-        cluster.wait_for_spare_node()
+        wait_settled(cluster, may_fail=1)
         replicas = cluster.status(1)["shards"][1]["replicas"]
         for node in cluster.all_nodes():
             with cluster.client(node) as client:

@@ -5,6 +5,7 @@ import signal
 import threading
 
 from harness import QUORATE, Process, Serve, expect, http_get, run, wait_until
+from settling import wait_settled
 
 KEYSPACE = "model"
 KEYSPACE_NUMBER = 1
@@ -104,23 +105,12 @@ class Cluster:
         code, out, err = run([QUORATE, *words, "--http", address], limit_s=2 * SETTLE_LIMIT_S)
         expect(code == 0, f"quorate {words[0]} exited with {code}: {out} {err}")
 
-    def is_settled(self):
-        """Every node has the same map, in which nothing moves, and has passed on its writes."""
-        maps = [self.map_at(node) for node in self.places]
-        first = maps[0]
-        backlogs = [(self.serve.status(place)["leaderless"] or {}).get("backlog", [])
-                    for place in self.places.values()]
-        return (all(each["version"] == first["version"] for each in maps)
-                and any(each["name"] == KEYSPACE for each in first["keyspaces"])
-                and not any(each.get("reshard") for each in first["keyspaces"])
-                and all(node["state"] == "normal" and node["alive"] for node in first["nodes"])
-                and all(sorted(shard["replicas"]) == sorted(shard["target"])
-                        for shard in first["shards"])
-                and not any(peer["writes"] for backlog in backlogs for peer in backlog))
-
     def settle(self):
         self.resume_all()
-        wait_until(self.is_settled, SETTLE_LIMIT_S, "the cluster settles")
+        first = min(self.places)
+        wait_until(lambda: KEYSPACE in (each["name"] for each in self.map_at(first)["keyspaces"]),
+                   SETTLE_LIMIT_S, "the keyspace exists")
+        wait_settled(self.serve, self.places.values(), SETTLE_LIMIT_S)
 
     # --- events ---
 
