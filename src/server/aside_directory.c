@@ -7,11 +7,13 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <fts.h>
 #include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include <uv.h>
 
 static bool has_prefix(const char *name, const char *prefix)
 {
@@ -45,6 +47,44 @@ static bool move_all(DIR *entries, int aside_fd)
             stays(entry->d_name) || renameat(fd, entry->d_name, aside_fd, entry->d_name) == 0;
     }
     return is_moved && fsync(aside_fd) == 0 && fsync(fd) == 0;
+}
+
+static bool sync_path(const char *path)
+{
+    const int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) {
+        return false;
+    }
+    const bool is_synced = fsync(fd) == 0;
+    return close(fd) == 0 && is_synced;
+}
+
+static bool copy_file(const char *from, const char *to)
+{
+    const char *suffix = strrchr(from, '.');
+    const bool is_immutable =
+        suffix != NULL && (strcmp(suffix, ".sst") == 0 || strcmp(suffix, ".blob") == 0);
+    if (is_immutable && linkat(AT_FDCWD, from, AT_FDCWD, to, AT_SYMLINK_FOLLOW) == 0) {
+        return true;
+    }
+    uv_fs_t request;
+    const int result = uv_fs_copyfile(NULL, &request, from, to, UV_FS_COPYFILE_FICLONE, NULL);
+    uv_fs_req_cleanup(&request);
+    errno = -result;
+    return result == 0;
+}
+
+/* `target` stands for the first `root_size` bytes of the entry's path. */
+static bool copy_entry(const FTSENT *entry, size_t root_size, const char *target)
+{
+    char to[2 * PATH_MAX];
+    (void)snprintf(to, sizeof to, "%s/%s", target, entry->fts_path + root_size);
+    switch (entry->fts_info) {
+    case FTS_D: return mkdir(to, 0700) == 0;
+    case FTS_DP: return sync_path(to);
+    case FTS_F: return copy_file(entry->fts_path, to) && sync_path(to);
+    default: errno = entry->fts_errno; return errno == 0; /* Sockets and the like hold no data. */
+    }
 }
 
 struct aside_list aside_directory_list(const char *directory, const char *prefix, const char *file)
@@ -92,12 +132,13 @@ bool aside_directory_fill(const char *directory, const char *prefix)
 
 bool aside_directory_commit(const char *directory,
                             const char *prefix,
+                            const char *stage,
                             char out_name[ASIDE_NAME_SIZE])
 {
     char moving[ASIDE_NAME_SIZE];
     const int64_t last = aside_directory_list(directory, prefix, "").newest;
     const int64_t now_s = (int64_t)(clock_wall_ms() / 1000);
-    (void)snprintf(moving, sizeof moving, "%s" ASIDE_MOVING, prefix);
+    (void)snprintf(moving, sizeof moving, "%s%s", prefix, stage);
     (void)snprintf(out_name, ASIDE_NAME_SIZE, "%s%" PRId64, prefix,
                    now_s > last ? now_s : last + 1);
     const int fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -109,4 +150,26 @@ bool aside_directory_commit(const char *directory,
     (void)close(fd);
     errno = number;
     return is_done;
+}
+
+bool aside_directory_copy(const char *directory, const char *target)
+{
+    char root[PATH_MAX];
+    char *const roots[] = {root, NULL};
+    (void)snprintf(root, sizeof root, "%s", directory);
+    FTS *tree = fts_open(roots, FTS_LOGICAL | FTS_NOCHDIR, NULL);
+    if (tree == NULL) {
+        return false;
+    }
+    for (FTSENT *entry = fts_read(tree); entry != NULL; entry = fts_read(tree)) {
+        if (entry->fts_level == 1 && stays(entry->fts_name)) {
+            (void)fts_set(tree, entry, FTS_SKIP); /* Fails only for an unknown instruction. */
+        } else if (!copy_entry(entry, strlen(root), target)) {
+            break;
+        }
+    }
+    const int number = errno; /* fts_read clears it at the end of the tree. */
+    (void)fts_close(tree);
+    errno = number;
+    return number == 0;
 }

@@ -1,6 +1,7 @@
 #include "server/removed_data.h"
 
 #include "base/err.h"
+#include "base/os/clock.h"
 #include "base/os/log.h"
 #include "node/context/data_version.h"
 #include "node/context/whole_file.h"
@@ -23,14 +24,17 @@ static void moving_path(const char *directory, char out[PATH_MAX])
     (void)snprintf(out, PATH_MAX, "%s/" MOVING_NAME, directory);
 }
 
-/* Makes the moved files a data directory of their own, on which no node starts. */
+/* Makes the files a data directory of their own, on which no node starts. `removal` is NULL for a
+ * copy. */
 static int complete(struct files *files, const char *moving, const struct removal *removal)
 {
     struct files *aside = os_files_new(moving);
     uint16_t version = 0;
     int err = aside != NULL ? data_version_load(files, &version) : Q_EIO;
     err = err == Q_OK ? data_version_raise(aside, version) : err;
-    err = err == Q_OK ? removal_store(aside, removal) : err;
+    if (err == Q_OK) {
+        err = removal != NULL ? removal_store(aside, removal) : removal_mark_copy(aside);
+    }
     os_files_free(aside);
     return err;
 }
@@ -67,12 +71,45 @@ static int clear(const char *directory, struct files *files)
                   "this node has left the cluster: its data is deleted, and it can be added again");
         return data_directory_remove(moving);
     }
-    if (!aside_directory_commit(directory, ASIDE_REMOVED, name)) {
+    if (!aside_directory_commit(directory, ASIDE_REMOVED, ASIDE_MOVING, name)) {
         return Q_EIO;
     }
     log_event(LOG_WARN, "starting_over", "data=\"%s/%s\" reason=\"%s\"", directory, name,
               "this node was removed before it handed over its data, which is set aside there");
     return Q_OK;
+}
+
+/* A crash before the last step makes the next start copy again. */
+static int copy(const char *directory, struct files *files)
+{
+    char copying[PATH_MAX];
+    char name[ASIDE_NAME_SIZE];
+    (void)snprintf(copying, sizeof copying, "%s/" ASIDE_REMOVED ASIDE_COPYING, directory);
+    (void)data_directory_remove(copying); /* It exists only after a crash. */
+    int err = Q_OK;
+    if (!aside_directory_copy(directory, copying)) {
+        err = errno == ENOSPC ? Q_ENOSPC : Q_EIO;
+    }
+    err = err == Q_OK ? complete(files, copying, NULL) : err;
+    if (err != Q_OK) {
+        (void)data_directory_remove(copying); /* The next start tries that again. */
+        return err;
+    }
+    if (!aside_directory_commit(directory, ASIDE_REMOVED, ASIDE_COPYING, name)) {
+        return Q_EIO;
+    }
+    log_event(LOG_WARN, "data_set_aside", "data=\"%s/%s\"", directory, name);
+    return removal_take_next_map(files);
+}
+
+/* Renames `from` to DIRECTORY.removed-TIME, with the first unused time from `at` on. */
+static bool rename_beside(
+    const char *from, const char *directory, int64_t at, char *out_path, size_t path_size)
+{
+    do {
+        (void)snprintf(out_path, path_size, "%s." ASIDE_REMOVED "%" PRId64, directory, at++);
+    } while (access(out_path, F_OK) == 0);
+    return rename(from, out_path) == 0;
 }
 
 bool removed_data_is_pending(const char *directory)
@@ -110,6 +147,35 @@ int removed_data_clear(const char *directory, char *error, size_t error_size)
     os_files_free(files);
     data_directory_close(&lock);
     return err;
+}
+
+int removed_data_copy(const char *directory, char *error, size_t error_size)
+{
+    struct files *files = os_files_new(directory);
+    const int err = files != NULL && removal_needs_copy(files) ? copy(directory, files) : Q_OK;
+    os_files_free(files);
+    if (err != Q_OK) {
+        (void)snprintf(error, error_size,
+                       "this node may hold writes that no other node has, but its files cannot be "
+                       "copied to %s/" ASIDE_REMOVED ASIDE_COPYING ": %s",
+                       directory, err_text(err));
+    }
+    return err;
+}
+
+bool removed_data_move_beside(const char *directory, char *out_path, size_t path_size)
+{
+    struct aside_list inside = aside_directory_list(directory, ASIDE_REMOVED, REMOVAL_PATH);
+    while (inside.count > 0) {
+        char path[PATH_MAX + ASIDE_NAME_SIZE];
+        (void)snprintf(path, sizeof path, "%s/" ASIDE_REMOVED "%" PRId64, directory, inside.newest);
+        if (!rename_beside(path, directory, inside.newest, out_path, path_size)) {
+            return false;
+        }
+        inside = aside_directory_list(directory, ASIDE_REMOVED, REMOVAL_PATH);
+    }
+    return rename_beside(directory, directory, (int64_t)(clock_wall_ms() / 1000), out_path,
+                         path_size);
 }
 
 bool removed_data_report(const char *directory, struct control *control)

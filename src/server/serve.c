@@ -1,6 +1,5 @@
 /* `quorate serve`: settings, then the running cells, then the exit code. */
 #include "base/err.h"
-#include "base/os/clock.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "cli/cli_tls.h"
@@ -93,9 +92,7 @@ static void rejoin(struct invocation *invocation)
     char directory[PATH_MAX];
     char aside[PATH_MAX + 32];
     if (realpath(invocation->data_directory, directory) == NULL ||
-        snprintf(aside, sizeof aside, "%s.removed-%llu", directory,
-                 (unsigned long long)(clock_wall_ms() / 1000)) < 0 ||
-        rename(directory, aside) != 0 || mkdir(directory, 0700) != 0) {
+        !removed_data_move_beside(directory, aside, sizeof aside) || mkdir(directory, 0700) != 0) {
         log_event(LOG_ERROR, "start_over_failed", "data=\"%s\" reason=\"cannot rename it: %s\"",
                   invocation->data_directory, strerror(errno));
         return;

@@ -155,6 +155,9 @@ static void turn(void *context)
         loop_stop(server->loop);
         return;
     }
+    if (health == Q_EAGAIN && removal_needs_copy(server->files)) {
+        server->hooks.start_again(server->hooks.context);
+    }
     if (health != Q_OK) {
         log_event(LOG_ERROR, "node_failed", "reason=\"%s\"", reason);
         if (health == Q_ENOSPC || mark_damage(server, health, reason)) {
@@ -418,6 +421,7 @@ int server_start_node(struct server *server, char *error, size_t error_size)
         node_set_apply_timer(server->node->ctx,
                              (struct apply_timer){clock_monotonic_us, &server->metrics.applies});
         storage_watch_start(server);
+        removal_enable_copies(server->node->control);
         server->has_set_aside =
             removed_data_report(server->config.data_directory, server->node->control);
     }
@@ -464,7 +468,8 @@ static int open_everything(struct server *server, char *error, size_t error_size
     const struct worker_owner log_owner = {server, execute_log_job, log_job_done};
     server->log_thread = worker_new(server->loop, "log", &log_owner);
     server->send_thread = server->config.has_send_thread ? send_thread_new(server->loop) : NULL;
-    result = server_start_node(server, error, error_size);
+    result = removed_data_copy(server->config.data_directory, error, error_size);
+    result = result == Q_OK ? server_start_node(server, error, error_size) : result;
     if (result != Q_OK) {
         (void)mark_damage(server, result, error); /* The caller looks for the mark. */
         return result;

@@ -1,18 +1,20 @@
 #!/usr/bin/python3
-# takes: 40 s
+# takes: 50 s
 # time limit: 600 s
-"""Removals in `sharded` and `partitioned`: the last replica, data set aside, and restarts."""
+"""Removals of nodes with leaderless data: the last replica, data set aside, and restarts."""
 import concurrent.futures
+import json
 import os
 import pathlib
 import re
 import shutil
 import time
+import urllib.request
 
 from view_cluster import SETTLE_S, Client, Partitioned, Sharded, host_of
 
-from harness import (QUORATE, ROOT, Process, case, contains, equal, expect, free_base_port, main,
-                     new_directory, run, wait_until)
+from harness import (QUORATE, ROOT, Process, Serve, case, contains, equal, expect, free_base_port,
+                     http_get, main, new_directory, run, wait_until)
 
 SILENCE_S = 4.5  # Longer than both profiles wait for a silent node.
 
@@ -43,7 +45,7 @@ def wait_until_idle(cluster, node):
                SETTLE_S, f"node {node} is idle")
 
 
-def copy_back(cluster, aside):
+def copy_back(aside, keyspace, address):
     """Runs the manual's commands, on free ports."""
     page = (ROOT / "docs/guide/recovery.md").read_text()
     script = re.search(r"## Data set aside.*?```bash\n(.*?)```", page, re.S).group(1)
@@ -54,7 +56,7 @@ def copy_back(cluster, aside):
     shell = Process(["bash", "-ec", f"trap 'kill $! || :; wait' EXIT\n{script}echo copied >&2"],
                     directory, "copy", cwd=directory,
                     env={"PATH": f"{directory}:{os.environ['PATH']}", "ASIDE": str(aside),
-                         "KEYSPACE": cluster.profile, "CLUSTER": native_address(cluster, 1)})
+                         "KEYSPACE": keyspace, "CLUSTER": address})
     wait_until(lambda: not shell.is_running(), 3 * SETTLE_S, "the commands end")
     contains(shell.stderr(), "copied")
 
@@ -119,7 +121,7 @@ def keys_come_back():
         client = Client(cluster)
         equal(client.ask(3, "GET", missing)[0], 404, "the data does not rejoin")
         client.ask(1, "PUT", rewritten, value="newer")
-        copy_back(cluster, aside)
+        copy_back(aside, cluster.profile, native_address(cluster, 1))
         client.read_back(2, set(keys) - {rewritten})
         equal(client.ask(2, "GET", rewritten)[1]["value"], "newer")
         shutil.rmtree(aside)
@@ -167,8 +169,55 @@ def eviction():
         equal(Client(cluster).ask(6, "GET", key)[0], 404)
         (aside,) = set_aside(cluster, 6)
         wait_until(lambda: str(aside) in tool(cluster, 1, "doctor"), SETTLE_S, "doctor reports it")
-        copy_back(cluster, aside)
+        copy_back(aside, cluster.profile, native_address(cluster, 1))
         Client(cluster).read_back(1, keys)
+
+
+def send(port, method, path, body):
+    """Repeats a native request until it succeeds."""
+    def attempt():
+        request = urllib.request.Request(f"http://127.0.0.1:{port}/v1/{path}", method=method,
+                                         data=json.dumps(body).encode(),
+                                         headers={"Content-Type": "application/json"})
+        with urllib.request.urlopen(request, timeout=SETTLE_S):
+            return True
+    wait_until(attempt, SETTLE_S, f"{method} {path} succeeds")
+
+
+@case("native: a node that returns during its removal keeps dropped replicas, and moves others")
+def native_return():
+    with Serve(4, options=["--resume-alone", "--dead-after-ms", "2000"]) as cluster:
+        cluster.start_all()
+        for name, rf, shards in (("single", 1, 8), ("carts", 2, 1)):
+            send(cluster.http(1), "POST", "cluster/keyspaces",
+                 {"name": name, "engine": "leaderless", "rf": rf, "shards": shards})
+        for key in range(40):
+            send(cluster.http(1), "PUT", f"single/{key}", key)
+        send(cluster.http(1), "PUT", "carts/shared?level=all", 1)
+        leaver, other = next(shard["replicas"] for shard in cluster.status(1)["shards"]
+                             if shard["keyspace"] == "carts")
+        port = cluster.http(other)
+        cluster.processes[other].kill()
+        send(cluster.http(leaver), "PUT", "carts/unique?level=one", 2)
+        cluster.processes[leaver].kill()
+        cluster.start(other)
+        send(port, "POST", f"cluster/nodes/{leaver}/remove", {})
+        wait_until(lambda: any("lost_origin" in p.stderr() for p in cluster.processes.values()),
+                   SETTLE_S, "the shard gives up the node's writes")
+        # This change follows the one that drops the replica.
+        send(port, "POST", "cluster/keyspaces", {"name": "later", "shards": 1})
+
+        returned = cluster.start(leaver)
+        wait_until(lambda: not returned.is_running(), 2 * SETTLE_S, "the removal ends")
+        contains(returned.stderr(), "has left the cluster")
+        for key in range(40):
+            wait_until(lambda k=key: http_get(port, f"/v1/single/{k}")[2] == b"%d" % k, SETTLE_S,
+                       f"key {key} was handed over")
+        equal(http_get(port, "/v1/carts/unique")[0], 404)
+        kept = sorted(cluster.data_directory(leaver).glob("removed-*"))
+        expect(kept, "nothing is set aside")
+        copy_back(kept[0], "carts", f"127.0.0.1:{port}")
+        equal(http_get(port, "/v1/carts/unique?level=all")[2], b"2")
 
 
 def expect_founders_to_stay_idle(cluster, seat):

@@ -21,8 +21,8 @@ int identity_check_map(struct node_context *ctx, char *error, size_t error_size)
     if (self == NULL || self->nonce != ctx->identity.nonce) {
         (void)snprintf(error, error_size,
                        "this node has left the cluster %016llx: it was node %u, and that number is "
-                       "never used again; its data directory may be deleted, and an empty one can "
-                       "join as a new node (--join)",
+                       "never used again; its data directory may be deleted unless it has data set "
+                       "aside in removed-*, and an empty one can join as a new node (--join)",
                        cluster, ctx->self);
         return Q_EGONE;
     }

@@ -262,7 +262,7 @@ static bool set_aside(const char *directory, char out_why[DAMAGE_TEXT_SIZE])
     char name[ASIDE_NAME_SIZE];
     read_reason(directory, reason);
     const bool is_done = aside_directory_fill(directory, ASIDE_DAMAGED) &&
-                         aside_directory_commit(directory, ASIDE_DAMAGED, name);
+                         aside_directory_commit(directory, ASIDE_DAMAGED, ASIDE_MOVING, name);
     if (is_done) {
         log_event(LOG_WARN, "damage_set_aside", "data=\"%s/%s\" reason=\"%s\" action=\"%s\"",
                   directory, name, reason,

@@ -3,10 +3,14 @@
 #include "harness/temporary_directory.h"
 #include "node/context/data_version.h"
 #include "node/context/identity.h"
+#include "node/context/whole_file.h"
 #include "node/control/map/removal.h"
 #include "server/aside_directory.h"
 #include "server/data_directory.h"
 #include "server/removed_data.h"
+
+#include <inttypes.h>
+#include <sys/stat.h>
 
 static struct temporary_directory directory;
 static struct files *files;
@@ -90,6 +94,56 @@ TEST(a_directory_in_use_is_not_touched)
     end();
 }
 
-TEST_MAIN(CASE(later_removals_leave_earlier_data_alone),
+static nlink_t links_of_copied(const char *name)
+{
+    char path[256];
+    struct stat status;
+    (void)snprintf(path, sizeof path, "%s/removed-%" PRId64 "/%s", directory.path,
+                   aside_directory_list(directory.path, ASIDE_REMOVED, "").newest, name);
+    return stat(path, &status) == 0 ? status.st_nlink : 0;
+}
+
+static void make_file(const char *name)
+{
+    REQUIRE(whole_file_replace(files, name, "new", bytes_of_text("x")) == Q_OK);
+}
+
+TEST(a_copy_shares_only_immutable_files_and_replaces_an_interrupted_one)
+{
+    begin(true);
+    REQUIRE(whole_file_remove(files, REMOVAL_PATH) == Q_OK);
+    REQUIRE(files->make_directory(files->context, "db") == Q_OK);
+    REQUIRE(files->make_directory(files->context, "removed-copying") == Q_OK);
+    make_file("removed-copying/partial");
+    make_file("db/1.sst");
+    make_file("wal/1");
+    make_file(NEXT_MAP_PATH);
+    for (int start = 0; start < 2; start++) {
+        EXPECT(removed_data_copy(directory.path, error, sizeof error) == Q_OK);
+        EXPECT(aside_directory_list(directory.path, ASIDE_REMOVED, REMOVAL_PATH).count == 1);
+    }
+    EXPECT(links_of_copied("db/1.sst") == 2 && links_of_copied("wal/1") == 1);
+    EXPECT(links_of_copied("partial") == 0 && links_of_copied(NEXT_MAP_PATH) == 0);
+    EXPECT(has("wal/1") && !removed_data_is_pending(directory.path));
+    end();
+}
+
+TEST(auto_join_moves_a_copy_to_where_it_is_still_reported)
+{
+    char data[128];
+    char moved[256];
+    begin(true);
+    REQUIRE(files->make_directory(files->context, "data") == Q_OK);
+    REQUIRE(files->make_directory(files->context, "data/removed-7") == Q_OK);
+    make_file("data/removed-7/" REMOVAL_PATH);
+    (void)snprintf(data, sizeof data, "%s/data", directory.path);
+    EXPECT(removed_data_move_beside(data, moved, sizeof moved) && access(moved, F_OK) == 0);
+    EXPECT(has("data.removed-7/" REMOVAL_PATH) && !has("data"));
+    end();
+}
+
+TEST_MAIN(CASE(a_copy_shares_only_immutable_files_and_replaces_an_interrupted_one),
+          CASE(auto_join_moves_a_copy_to_where_it_is_still_reported),
+          CASE(later_removals_leave_earlier_data_alone),
           CASE(an_interrupted_move_is_finished),
           CASE(a_directory_in_use_is_not_touched))

@@ -5,7 +5,8 @@
 #include "node/control/map/map_exchange.h"
 
 struct metadata {
-    struct root *root; /* Owned; NULL = there was nothing to do yet. */
+    bool can_copy_directory; /* See removal_enable_copies. */
+    struct root *root;       /* Owned; NULL = there was nothing to do yet. */
     struct map_exchange exchange;
     struct events *events; /* Owned; NULL = there was no map yet. */
 };

@@ -5,6 +5,7 @@
 #include "core/cluster/planner/last_replica.h"
 #include "node/context/context.h"
 #include "node/context/whole_file.h"
+#include "node/control/map/private.h"
 #include "node/control/state.h"
 #include "node/leaderless/shards.h"
 #include "node/raft/groups.h"
@@ -20,7 +21,7 @@ static void explain(const struct node_context *ctx, bool keeps_data, char *out, 
                    (unsigned long long)ctx->identity.cluster_id, ctx->identity.self,
                    keeps_data ? "may hold leaderless writes that no other node has (see Data set "
                                 "aside in docs/guide/recovery.md)"
-                              : "may be deleted");
+                              : "may be deleted unless it has data set aside in removed-*");
 }
 
 static int store(struct node_context *ctx, bool keeps_data)
@@ -67,19 +68,75 @@ static bool may_hold_unique_writes(const struct leaderless_replica *replica, boo
                                  has_resharded(map, life->filled, UINT64_MAX));
 }
 
-static bool loses_data(const struct control *control, bool is_member)
+/* Whether a client has deleted the shard's keyspace. Only the stored map still has the shard. */
+static bool was_deleted(const struct node_context *ctx, group_id group)
+{
+    struct view stored;
+    view_init(&stored);
+    const struct cluster_shard *shard =
+        view_load(&stored, ctx->files) == Q_OK ? cluster_map_shard(stored.map, group) : NULL;
+    const bool is_deleted =
+        shard != NULL &&
+        cluster_map_keyspace(stored.map, shard->keyspace)->succeeds == KEYSPACE_NONE &&
+        cluster_map_keyspace(ctx->view.map, shard->keyspace) == NULL;
+    view_deinit(&stored);
+    return is_deleted;
+}
+
+/* `self` is NULL if the node has left the map. */
+static bool loses_replica(const struct leaderless_replica *replica, const struct cluster_node *self)
+{
+    const struct node_context *ctx = replica->ctx;
+    if ((self != NULL && groups_keeps_replica(ctx, replica->group)) ||
+        !may_hold_unique_writes(replica, self == NULL)) {
+        return false;
+    }
+    if (cluster_map_shard(ctx->view.map, replica->group) != NULL) {
+        return true; /* The removal that dropped it may have been cancelled since. */
+    }
+    return (self == NULL || self->state == CLUSTER_NODE_REMOVING) &&
+           !was_deleted(ctx, replica->group);
+}
+
+static bool loses_data(const struct control *control, const struct cluster_node *self)
 {
     for (size_t i = 0; i < groups_route_count(control->groups); i++) {
         const struct leaderless_replica *replica = groups_route_at(control->groups, i)->leaderless;
-        if (replica != NULL && !(is_member && groups_keeps_replica(control->ctx, replica->group)) &&
-            may_hold_unique_writes(replica, !is_member)) {
+        if (replica != NULL && loses_replica(replica, self)) {
             return true;
         }
     }
     return false;
 }
 
+static void stop_for_good(struct node_context *ctx, bool keeps_data)
+{
+    char text[512] = "storing the file " REMOVAL_PATH " failed";
+    const int err = store(ctx, keeps_data);
+    if (err == Q_OK) {
+        explain(ctx, keeps_data, text, sizeof text);
+    }
+    node_fail(ctx, err == Q_OK ? Q_EGONE : err, "%s", text);
+}
+
+static void stop_for_copy(struct node_context *ctx)
+{
+    const int err = removal_store_next_map(ctx->files, ctx->view.map);
+    if (err != Q_OK) {
+        node_fail(ctx, err, "storing the file " NEXT_MAP_PATH " failed");
+        return;
+    }
+    node_fail(
+        ctx, Q_EAGAIN,
+        "a shard has dropped this node while it was away: the node restarts to set its data aside");
+}
+
 /* ---- the interface ---- */
+
+void removal_enable_copies(struct control *control)
+{
+    control->metadata->can_copy_directory = true;
+}
 
 int removal_start(struct control *control, char *error, size_t error_size)
 {
@@ -118,22 +175,21 @@ bool removal_follow_map(struct control *control)
     struct node_context *ctx = control->ctx;
     const struct cluster_node *self = cluster_map_node(ctx->view.map, ctx->self);
     const bool is_member = self != NULL && self->nonce == ctx->identity.nonce;
-    /* A shard can drop a silent node long before it has left the map. The node then stops early,
-     * unless another shard needs it for its last replica. */
-    if (is_member && !(ctx->options.starts_over && self->state == CLUSTER_NODE_REMOVING &&
-                       !last_replica_is_held_by(ctx->view.map, self, NULL))) {
-        return false;
-    }
-    const bool keeps_data = loses_data(control, is_member);
+    const bool keeps_data = loses_data(control, is_member ? self : NULL);
     if (!keeps_data && (is_member || !ctx->options.starts_over)) {
         return false;
     }
-    char text[512] = "storing the file " REMOVAL_PATH " failed";
-    const int err = store(ctx, keeps_data);
-    if (err == Q_OK) {
-        explain(ctx, keeps_data, text, sizeof text);
+    /* A shard can drop a silent node long before it has left the map. The node then starts over
+     * early, unless another shard needs it for its last replica. */
+    if (!is_member || (ctx->options.starts_over && self->state == CLUSTER_NODE_REMOVING &&
+                       !last_replica_is_held_by(ctx->view.map, self, NULL))) {
+        stop_for_good(ctx, keeps_data);
+        return true;
     }
-    node_fail(ctx, err == Q_OK ? Q_EGONE : err, "%s", text);
+    if (!control->metadata->can_copy_directory) {
+        return false;
+    }
+    stop_for_copy(ctx);
     return true;
 }
 

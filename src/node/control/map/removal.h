@@ -6,16 +6,22 @@
  * With node_options.starts_over, the owner of the directory then deletes or sets aside everything
  * but that file, and starts the node again. It finds the file, and founds no cluster. Other nodes
  * write the file only if they keep data, and stay stopped.
+ *
+ * A member whose other replicas are still needed cannot stop when a map drops a replica that it has
+ * not handed over. It stores that map as `map.next`, and fails with Q_EAGAIN. The owner copies the
+ * directory, calls removal_take_next_map, and starts the node again (decision 0157).
  */
 #ifndef Q_NODE_CONTROL_MAP_REMOVAL_H
 #define Q_NODE_CONTROL_MAP_REMOVAL_H
 
 #include "core/cluster/genesis.h"
+#include "core/cluster/map.h"
 #include "node/parts.h"
 #include "store/file.h"
 
 #define REMOVAL_PATH        "removed"
 #define REMOVAL_PATH_NEW    "removed.new"
+#define NEXT_MAP_PATH       "map.next"
 #define REMOVAL_MEMBERS_MAX 5
 
 struct removal {
@@ -37,6 +43,17 @@ int removal_store(struct files *files, const struct removal *removal);
 /* True if the directory has the file, and still holds the node that it names. */
 bool removal_is_pending(struct files *files, struct removal *out_removal);
 
+/* Durable when it returns Q_OK. Q_EIO, Q_ENOSPC. */
+int removal_store_next_map(struct files *files, const struct cluster_map *map);
+/* Whether the directory must be copied before its node starts. */
+bool removal_needs_copy(struct files *files);
+/* Stores a removal in the copy, so that no node starts on it. Q_OK, or the storage error. */
+int removal_mark_copy(struct files *copy);
+/* Call it once the copy is durable. Q_OK, or the storage error. */
+int removal_take_next_map(struct files *files);
+
+/* The owner promises to make such copies. Without this call, a member deletes dropped replicas. */
+void removal_enable_copies(struct control *control);
 /* At a start, after the identity is loaded. Q_EGONE with a text if the removal is pending, or
  * Q_EIO. In an emptied directory, it overrides the options by which the node would found a cluster.
  */

@@ -1,7 +1,10 @@
-/* The file `removed`: docs/formats/identity.md. */
+/* The files `removed` and `map.next`: docs/formats/identity.md. */
 #include "base/check.h"
 #include "base/err.h"
+#include "base/os/heap.h"
+#include "db/map_buf.h"
 #include "node/context/identity.h"
+#include "node/context/view.h"
 #include "node/context/whole_file.h"
 #include "node/control/map/removal.h"
 #include "node/links/join_message.h"
@@ -17,6 +20,29 @@ static const struct whole_file kind = {.path = REMOVAL_PATH,
                                        .magic = magic,
                                        .version = 1,
                                        .body_max = BODY_SIZE_MAX};
+
+static const uint8_t next_map_magic[8] = {'Q', 'R', 'T', 'N', 'X', 'M', 'A', 'P'};
+
+static const struct whole_file next_map_kind = {.path = NEXT_MAP_PATH,
+                                                .path_new = VIEW_PATH_NEW,
+                                                .magic = next_map_magic,
+                                                .version = 1,
+                                                .body_max = CLUSTER_MAP_ENCODED_MAX};
+
+/* An earlier release or `quorate recover` may have stored another map since `next` was written. */
+static int store_if_newer(struct files *files, const struct cluster_map *next)
+{
+    struct view view;
+    view_init(&view);
+    int err = view_load(&view, files);
+    const bool is_same_cluster = view.map->version == 0 || view.map->cluster_id == next->cluster_id;
+    if (err == Q_OK && is_same_cluster && next->version > view.map->version) {
+        view_replace(&view, next);
+        err = view_store(&view, files);
+    }
+    view_deinit(&view);
+    return err;
+}
 
 bool removal_decode(struct bytes body, struct removal *out_removal)
 {
@@ -74,4 +100,52 @@ bool removal_is_pending(struct files *files, struct removal *out_removal)
     struct identity identity;
     return removal_load(files, out_removal) == Q_OK && identity_load(files, &identity) == Q_OK &&
            identity.nonce == out_removal->nonce && identity.cluster_id == out_removal->cluster_id;
+}
+
+int removal_store_next_map(struct files *files, const struct cluster_map *map)
+{
+    struct buf body = {0};
+    map_append(&body, map, 0);
+    const int err = whole_file_store(&next_map_kind, files, buf_bytes(&body));
+    buf_deinit(&body);
+    return err;
+}
+
+bool removal_needs_copy(struct files *files)
+{
+    struct file *file = NULL;
+    if (files->open(files->context, NEXT_MAP_PATH, false, &file) != Q_OK) {
+        return false;
+    }
+    files->close(files->context, file);
+    return true;
+}
+
+int removal_mark_copy(struct files *copy)
+{
+    struct identity identity;
+    int err = identity_load(copy, &identity);
+    err = err == Q_OK ? whole_file_remove(copy, NEXT_MAP_PATH) : err;
+    if (err != Q_OK) {
+        return err;
+    }
+    const struct removal removal = {
+        .cluster_id = identity.cluster_id, .nonce = identity.nonce, .keeps_data = true};
+    return removal_store(copy, &removal);
+}
+
+int removal_take_next_map(struct files *files)
+{
+    struct buf body = {0};
+    uint16_t version = 0;
+    struct cluster_map *next = map_new();
+    int err = Q_OK;
+    /* Without a readable file, the node gets the map from its peers again. */
+    if (whole_file_load(&next_map_kind, files, &body, &version) == Q_OK &&
+        map_merge(next, buf_bytes(&body)) == Q_OK) {
+        err = store_if_newer(files, next);
+    }
+    heap_free(next);
+    buf_deinit(&body);
+    return err == Q_OK ? whole_file_remove(files, NEXT_MAP_PATH) : err;
 }

@@ -170,7 +170,49 @@ TEST(random_notices_are_read_back_and_truncated_ones_refused)
     }
 }
 
-TEST_MAIN(CASE(a_node_that_has_handed_over_keeps_nothing_and_awaits_an_invitation),
+/* The node's first news is that its removal was cancelled after it had lost its replica. */
+static void stop_for_copy(void)
+{
+    begin();
+    removal_enable_copies(loose_node(leaver)->control);
+    drop_while_cut_off();
+    struct view *view = &loose_node(leaver)->ctx->view;
+    view_take(view, root_map(&world));
+    view->map->nodes[leaver - 1].state = CLUSTER_NODE_NORMAL;
+    root_map_is_newer(loose_node(leaver)->control);
+    REQUIRE(loose_node(leaver)->ctx->failure == Q_EAGAIN);
+    world_crash(&world, leaver, 0);
+    REQUIRE(removal_needs_copy(world.places[leaver].files));
+}
+
+TEST(a_member_is_copied_before_it_drops_a_replica_that_has_not_drained)
+{
+    stop_for_copy();
+    EXPECT(removal_mark_copy(world.places[leaver].files) == Q_OK);
+    EXPECT(!removal_needs_copy(world.places[leaver].files));
+    loose_cut_off(leaver, false);
+    expect_recoverable();
+    loose_close();
+}
+
+TEST(after_the_copy_the_member_starts_with_the_new_map_and_never_an_older_one)
+{
+    stop_for_copy();
+    struct files *files = world.places[leaver].files;
+    struct view old;
+    view_init(&old);
+    EXPECT(view_load(&old, files) == Q_OK && removal_take_next_map(files) == Q_OK);
+    EXPECT(removal_store_next_map(files, old.map) == Q_OK && removal_take_next_map(files) == Q_OK);
+    view_deinit(&old);
+    EXPECT(!removal_needs_copy(files));
+    root_start(&world, leaver);
+    EXPECT(cluster_map_node_load(loose_node(leaver)->ctx->view.map, leaver) == 0);
+    loose_close();
+}
+
+TEST_MAIN(CASE(a_member_is_copied_before_it_drops_a_replica_that_has_not_drained),
+          CASE(after_the_copy_the_member_starts_with_the_new_map_and_never_an_older_one),
+          CASE(a_node_that_has_handed_over_keeps_nothing_and_awaits_an_invitation),
           CASE(a_node_removed_while_cut_off_keeps_its_writes),
           CASE(a_map_that_drops_only_its_replica_deletes_nothing),
           CASE(members_report_the_data_of_an_idle_node_until_it_is_deleted),
