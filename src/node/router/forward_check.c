@@ -122,6 +122,23 @@ static void probe(struct router *router, struct peer *peer)
     path->asked_at_ms = path->asked_at_ms != 0 ? path->asked_at_ms : router->ctx->now_ms;
 }
 
+void forward_check_probe_indirectly(struct router *router, node_id id)
+{
+    const struct check_message question = {.kind = CHECK_ASK_PENDING,
+                                           .asked_ms = router->ctx->now_ms};
+    for (size_t i = 0; i < links_peer_count(router->links) && can_check(router); i++) {
+        const node_id relay = links_peer_at(router->links, i)->id;
+        if (relay != id) {
+            send(router, id, relay, &question);
+        }
+    }
+}
+
+uint64_t forward_check_answered_at_ms(const struct peer *peer)
+{
+    return peer->router->path.answered_at_ms;
+}
+
 /* An answer came through `via`. True when requests take that path from now on. */
 static bool choose_path(const struct node_context *ctx,
                         struct peer *peer,
@@ -324,6 +341,7 @@ void forward_check_receive(struct router *router,
     case CHECK_CONTROL:
     case CHECK_RECONNECTED:
         if (header->to_incarnation == router->ctx->identity.incarnation) {
+            peer->router->path.answered_at_ms = router->ctx->now_ms;
             take_pending(router, peer, header->via, &message);
         }
         return;

@@ -41,6 +41,10 @@ void request_allow_transfer(struct router *router, struct node_request *request)
 void forward_check_arm(struct router *router);
 /* A request needs another path to the peer than the direct one, or uses one. */
 void forward_check_path(struct router *router, struct peer *peer);
+/* Probes the peer through every other node. Does nothing before cluster version 3. */
+void forward_check_probe_indirectly(struct router *router, node_id id);
+/* When the peer last answered a probe, on any path; 0 = never. */
+uint64_t forward_check_answered_at_ms(const struct peer *peer);
 void forward_check_tick(struct router *router);
 /* This node's connection to the peer is new: replies on the old one may be lost. */
 void forward_check_reconnected(struct router *router, node_id peer);

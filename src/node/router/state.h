@@ -23,6 +23,7 @@ struct forwards_taken {
 
 /* The path of forwarded requests to a peer (node/router/forward_check.h). */
 struct peer_path {
+    uint64_t answered_at_ms; /* The last answer on any path; 0 = none. */
     node_id via;             /* The node that relays them; NODE_NONE = they go directly. */
     node_id waits_via;       /* The path of the peer's last PEER_WAIT, which the answers take. */
     uint32_t next_relay;     /* Place among the peers of the next node to be tried. */

@@ -7,6 +7,8 @@
 #include "node/control/state.h"
 #include "node/links/peer_health.h"
 #include "node/links/peers.h"
+#include "node/raft/liveness.h"
+#include "node/router/forward_check.h"
 
 enum leaver_state leaver_state_of(const struct control *control, node_id id, uint64_t named_at_ms)
 {
@@ -18,9 +20,18 @@ enum leaver_state leaver_state_of(const struct control *control, node_id id, uin
     if (peer->heard_at_ms > named_at_ms) {
         return LEAVER_ALIVE;
     }
+    if (forward_check_answered_at_ms(peer) > named_at_ms) {
+        return LEAVER_ALIVE; /* Only the link between the two may be broken. */
+    }
     /* An idle node may have had nothing to say, and one that has just restarted no connection. */
     const bool had_time = ctx->now_ms >= named_at_ms + ctx->options.election_max_ms;
     return had_time && peer_is_dead(control->links, id) ? LEAVER_DEAD : LEAVER_UNKNOWN;
+}
+
+void leaver_probe(struct control *control, node_id id)
+{
+    liveness_ask(control->groups, id);
+    forward_check_probe_indirectly(control->router, id);
 }
 
 bool leaver_is_needed(const struct control *control, node_id id, uint64_t named_at_ms)

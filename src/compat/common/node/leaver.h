@@ -13,8 +13,10 @@
 
 enum leaver_state { LEAVER_UNKNOWN, LEAVER_ALIVE, LEAVER_DEAD };
 
-/* The caller asks the node for a sign of life while the result is LEAVER_UNKNOWN. */
+/* The caller repeats leaver_probe while the result is LEAVER_UNKNOWN. */
 enum leaver_state leaver_state_of(const struct control *control, node_id id, uint64_t named_at_ms);
+/* Asks the node for a sign of life, directly and through the other members. */
+void leaver_probe(struct control *control, node_id id);
 /* The node was alive, and holds a last complete replica: the cluster must not go on without it. */
 bool leaver_is_needed(const struct control *control, node_id id, uint64_t named_at_ms);
 /* The node at that peer address whose removal waits for its last complete replica, and which a

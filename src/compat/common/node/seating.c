@@ -66,7 +66,7 @@ static void probe_leaving(struct seating *seating)
         seating->probe_at_ms = 0;
     } else if (now_ms >= seating->probe_at_ms) {
         seating->probe_at_ms = now_ms + AGAIN_MS;
-        liveness_ask(seating->control->groups, seating->leaving);
+        leaver_probe(seating->control, seating->leaving);
     }
 }
 
@@ -250,6 +250,27 @@ static bool is_told(struct seating *seating,
     return true;
 }
 
+static bool has_leaderless_replica(const struct cluster_map *map, node_id id)
+{
+    for (size_t i = 0; i < map->shard_count; i++) {
+        if (cluster_members_have(&map->shards[i].replicas, id) &&
+            cluster_shard_is_leaderless(map, &map->shards[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Before cluster version 5 the map cannot say that a removing node was alive when it was named, and
+ * `gives_up_unfinalized` assumes that it was not. So a live node hands over its replicas first. */
+static bool must_hand_over_first(const struct seating *seating, node_id id)
+{
+    const struct node_context *ctx = seating->control->ctx;
+    return id == seating->leaving && ctx->options.gives_up_unfinalized &&
+           !node_has_version(ctx, CLUSTER_VERSION_5) && has_leaderless_replica(ctx->view.map, id) &&
+           state_of_leaving(seating) != LEAVER_DEAD;
+}
+
 /* Only when no shard is to have them: the planner would look for nodes in their place. */
 static bool has_let_go(struct seating *seating)
 {
@@ -258,6 +279,9 @@ static bool has_let_go(struct seating *seating)
             cluster_map_node(seating->control->ctx->view.map, leaver_at(seating, i));
         if (node == NULL || node->state == CLUSTER_NODE_REMOVING) {
             continue;
+        }
+        if (must_hand_over_first(seating, node->id)) {
+            return false;
         }
         const bool is_empty = node->state == CLUSTER_NODE_JOINING;
         const struct cluster_command command = {
@@ -269,17 +293,6 @@ static bool has_let_go(struct seating *seating)
         return false;
     }
     return true;
-}
-
-static bool has_leaderless_replica(const struct cluster_map *map, node_id id)
-{
-    for (size_t i = 0; i < map->shard_count; i++) {
-        if (cluster_members_have(&map->shards[i].replicas, id) &&
-            cluster_shard_is_leaderless(map, &map->shards[i])) {
-            return true;
-        }
-    }
-    return false;
 }
 
 /* Records in the map that `leaving` was named while dead. True: nothing is left to record. */
