@@ -361,9 +361,21 @@ static void start(struct http_session *http, bool is_add, node_id node, const ch
     }
 }
 
+/* A change whose node crashed can leave one partition too many. The client's repeated request finds
+ * nothing to add or remove, and resumes that step. */
+static void resume_merge(struct front *front, const struct partitioning *partitions)
+{
+    struct partitioning merged = *partitions;
+    if (front->view_change == NULL && partitioning_merge(&merged)) {
+        front->view_change = heap_alloc(sizeof *front->view_change);
+        *front->view_change = (struct view_change){.front = front, .is_in_background = true};
+        go_on(front->view_change);
+    }
+}
+
 void partitioned_update_view(struct http_session *http, const struct partitioning *partitions)
 {
-    const struct front *front = http->session->front;
+    struct front *front = http->session->front;
     char peer[NODE_ADDRESS_SIZE_MAX];
     bool is_add = false;
     if (!read_request(http, &is_add, peer)) {
@@ -375,8 +387,10 @@ void partitioned_update_view(struct http_session *http, const struct partitionin
     struct partitioning without = *partitions;
     if (is_add && node != NODE_NONE && is_replica(front->node->ctx, node)) {
         answer(http, partitions, true, node);
+        resume_merge(front, partitions);
     } else if (!is_add && node == NODE_NONE) {
         partitioned_refuse(http, 404, "node is not in the view");
+        resume_merge(front, partitions);
     } else if (!is_add && seated != NODE_NONE && !partitioning_remove(&without, node)) {
         partitioned_refuse(http, 409, "the last node cannot be removed");
     } else if (front->view_change != NULL && !front->view_change->is_in_background) {

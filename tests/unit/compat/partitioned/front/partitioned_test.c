@@ -322,7 +322,20 @@ TEST(partitions_are_told_by_their_nodes_addresses_for_clients)
     bench_free(bench);
 }
 
-TEST_MAIN(CASE(a_key_is_missing_when_all_who_can_be_reached_lack_it),
+TEST(a_repeated_removal_dissolves_the_partition_that_an_interrupted_one_left)
+{
+    struct bench *bench = nodes(5);
+    EXPECT(partitioning_take(&there, 4));
+    bench->node.map->nodes[3] = bench->node.map->nodes[--bench->node.map->node_count];
+    ask(bench, "PUT /kvs/view_update", "ip_port=n4:8080&type=remove");
+    EXPECT(answered(bench, 404, "{\"msg\":\"error\""));
+    end_wish(Q_OK, "");
+    EXPECT(there.count == 2 && wish == NULL && bench->front.view_change == NULL);
+    bench_free(bench);
+}
+
+TEST_MAIN(CASE(a_repeated_removal_dissolves_the_partition_that_an_interrupted_one_left),
+          CASE(a_key_is_missing_when_all_who_can_be_reached_lack_it),
           CASE(a_write_is_done_once_and_then_brought_to_the_others),
           CASE(nothing_is_deleted_that_is_not_there),
           CASE(a_partition_that_does_not_answer_is_given_up),
