@@ -64,6 +64,7 @@ struct replicas_node {
 struct replicas {
     struct replicas_env env;
     size_t count;
+    uint32_t shard_count; /* Of a new keyspace; 0 = the default. */
     atomic_bool is_stopping;
     atomic_bool is_founded; /* A node without data must not found a cluster. */
     /* Has the main thread call replicas_look_after soon. Under the state lock; NULL without a loop.

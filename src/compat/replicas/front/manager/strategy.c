@@ -23,9 +23,10 @@
 
 #define ON_ALL_NODES "{\"rf\":\"all\"}"
 /* planner_ranks.c spreads 28 shards evenly over up to 7 nodes. */
+#define SHARDS_DEFAULT 28U
 #define CREATE                                                                                     \
     "{\"name\":\"" REPLICAS_KEYSPACE "\",\"number\":1,\"engine\":\"leaderless\","                  \
-    "\"placement\":\"ring\",\"shards\":28,\"rf\":\"all\"}"
+    "\"placement\":\"ring\",\"shards\":%u,\"rf\":\"all\"}"
 
 _Static_assert(REPLICAS_KEYSPACE_NUMBER == 1, "CREATE says so, too");
 
@@ -138,7 +139,10 @@ enum replicas_stage replicas_open(struct replicas *replicas)
     enum replicas_stage stage = view.has_keyspace ? REPLICAS_SERVING : REPLICAS_STARTING;
     if (view.map != NULL && !view.has_keyspace) {
         forget_raised_factor(replicas);
-        (void)replicas_change_map(replicas, "POST", "/v1/cluster/keyspaces", CREATE);
+        char body[sizeof CREATE + 8];
+        (void)snprintf(body, sizeof body, CREATE,
+                       replicas->shard_count != 0 ? replicas->shard_count : SHARDS_DEFAULT);
+        (void)replicas_change_map(replicas, "POST", "/v1/cluster/keyspaces", body);
     }
     if (view.has_all && !view.is_default_everywhere) {
         /* With one or two replicas, it would keep a member that has lost its disk from leaving. */

@@ -4,6 +4,8 @@
 
 /* A node that stalls for some seconds must not be taken for a cluster without a quorum. */
 #define MAP_TIMEOUT_MS 5000
+/* With fewer shards, planner_ranks.c may leave a node without any. */
+#define SHARDS_FOR_ALL_NODES 16
 
 int64_t replicas_json_number(const json_t *object, const char *name)
 {
@@ -202,13 +204,16 @@ bool replicas_view_is_placed(const struct replicas_view *view)
                    (is_placed(view, voters, cluster_voters_wanted(normal)) ||
                     is_placed(view, voters, cluster_voters_wanted(view->live_count)));
     const json_t *shards = json_object_get(view->map, "shards");
+    size_t own_count = 0;
     for (size_t i = 0; i < json_array_size(shards) && is_done; i++) {
         const json_t *shard = json_array_get(shards, i);
+        own_count += replicas_is_own_shard(shard);
         is_done = !replicas_is_own_shard(shard) || !can_move(view, shard) ||
                   is_placed(view, shard, view->factor != 0 ? view->factor : normal);
     }
     /* While a node is down, shards that wait for its last writes are not rebalanced. */
-    for (size_t i = 0; i < view->live_count && view->has_all && is_done; i++) {
+    const bool uses_all = view->has_all && own_count >= SHARDS_FOR_ALL_NODES;
+    for (size_t i = 0; i < view->live_count && uses_all && is_done; i++) {
         is_done = holds_keys(view, view->live[i]);
     }
     return is_done;
