@@ -1,5 +1,6 @@
 #include "sim/dialect/admin.h"
 
+#include "sim/dialect/evictions.h"
 #include "sim/dialect/hosts.h"
 #include "sim/dialect/outages.h"
 
@@ -14,13 +15,26 @@ static bool is_impaired(const struct testbed *bed, node_id place)
     return bed->hosts[place].impaired_until_ms + ALIVE_BEFORE_MS > testbed_now(bed);
 }
 
+/* Whether `via` can reach the host, directly or through a third member. */
+static bool is_reachable(const struct testbed *bed, node_id via, node_id place)
+{
+    uint32_t present = hosts_in_cluster(bed) & bed->members & ~bed->round.wiped;
+    for (node_id other = 1; other <= TESTBED_HOSTS; other++) {
+        if (bed->hosts[other].away_until_ms + ALIVE_BEFORE_MS > testbed_now(bed)) {
+            present &= ~host_bit(other);
+        }
+    }
+    const uint32_t both = host_bit(via) | host_bit(place);
+    return (!is_impaired(bed, via) && !is_impaired(bed, place)) ||
+           ((present & both) == both && (present & ~both & ~bed->round.removed) != 0);
+}
+
 /* `argument` is the host that a removal has just named. */
 static void watch_named(struct testbed *bed, void *argument)
 {
     const node_id place = (node_id)((struct testbed_host *)argument - bed->hosts);
     testbed_sleep(bed, ALIVE_AFTER_MS);
-    if (!bed->driver->needs_majority &&
-        (is_impaired(bed, place) || is_impaired(bed, bed->hosts[place].removed_via))) {
+    if (!bed->driver->needs_majority && !is_reachable(bed, bed->hosts[place].removed_via, place)) {
         losses_forfeit(bed, place);
     }
 }
@@ -43,6 +57,7 @@ static bool send_command(struct testbed *bed,
 {
     testbed_trace(bed, "operator at %u: %s %s %s", via, call->method, call->path, call->body);
     bed->round.has_commands = true;
+    evictions_note_command(bed, via, call);
     bed->round.added |= call->adds != NODE_NONE ? host_bit(call->adds) : 0;
     if (call->removes != NODE_NONE) {
         bed->round.removed |= host_bit(call->removes);
@@ -53,9 +68,11 @@ static bool send_command(struct testbed *bed,
     buf_append_text(&trip.path, call->path);
     buf_append_text(&trip.headers, bed->driver->admin_headers);
     buf_append_text(&trip.body, call->body);
+    /* An idle member answers 404 to everything. */
+    const bool is_idle = bed->driver->serves != NULL && !bed->driver->serves(bed, via);
     const int status = http_trip_send(bed, bed->manager != NULL ? TESTBED_MANAGER : via, &trip);
-    const bool is_definite =
-        status == 200 || status == 201 || status == 400 || status == 404 || status == 409;
+    const bool is_definite = status == 200 || status == 201 || status == 400 ||
+                             (status == 404 && !is_idle) || status == 409;
     testbed_trace(bed, "operator: %d %.*s", status, (int)buf_size(&trip.answer),
                   (const char *)buf_bytes(&trip.answer).data);
     if (!is_definite && is_last) {
@@ -63,11 +80,13 @@ static bool send_command(struct testbed *bed,
                          "long after the faults, %s %s %s gets %d %.*s", call->method, call->path,
                          call->body, status, (int)buf_size(&trip.answer),
                          (const char *)buf_bytes(&trip.answer).data);
-    } else if (!is_definite && status != 503 && status != 504) {
+    } else if (!is_definite && status != 404 && status != 503 && status != 504) {
         (void)http_trip_unexpected(bed, &trip); /* Its outcome is treated as unknown. */
     }
     http_trip_deinit(&trip);
-    bed->has_unfinished_change |= !is_definite;
+    const uint32_t named = (host_bit(call->adds) | host_bit(call->removes)) & ~host_bit(NODE_NONE);
+    bed->undecided = is_definite ? bed->undecided & ~named : bed->undecided | named;
+    bed->round.has_unanswered |= !is_definite;
     return is_definite;
 }
 

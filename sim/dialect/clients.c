@@ -43,7 +43,8 @@ static bool must_succeed(const struct testbed *bed, const struct key_call *call,
 {
     const uint32_t failed = bed->round.impaired & bed->members;
     if (call->session != ORDER_NO_SESSION || call->verb == ORDER_DELETE ||
-        hosts_count(failed) != 1 || bed->round.has_commands || bed->has_unfinished_change) {
+        hosts_count(failed) != 1 || bed->round.has_commands ||
+        (bed->undecided & host_bit(call->place)) != 0) {
         return false;
     }
     const struct testbed_host *host = &bed->hosts[__builtin_ctz(failed)];
@@ -109,7 +110,7 @@ static bool send_recorded(struct testbed *bed,
     if (call.verb == ORDER_PUT || call.verb == ORDER_APPEND) {
         call.value = ++client->all->last_value;
     }
-    call.session = bed->driver->draw_session(bed, key);
+    call.session = driver_draw_session(bed, key);
     const struct order_op op = {.verb = call.verb,
                                 .key = key,
                                 .value = call.value,
@@ -157,7 +158,8 @@ static uint32_t find_serving(struct testbed *bed)
     uint32_t hosts = 0;
     for (node_id place = 1; place <= TESTBED_HOSTS; place++) {
         if ((bed->members & host_bit(place)) != 0 &&
-            (bed->driver->serves == NULL || bed->driver->serves(bed, place))) {
+            (bed->driver->serves == NULL || (bed->undecided & host_bit(place)) == 0 ||
+             bed->driver->serves(bed, place))) {
             hosts |= host_bit(place);
         }
     }
@@ -185,7 +187,7 @@ static uint32_t read_converged(struct testbed *bed,
         struct key_call call = {.verb = ORDER_GET,
                                 .key = key,
                                 .place = place,
-                                .session = bed->driver->draw_session(bed, key)};
+                                .session = driver_draw_session(bed, key)};
         if (send_call(bed, client, &call) == HISTORY_OK) {
             return call.value;
         }

@@ -60,7 +60,7 @@ static const char *examine_shard(const struct testbed *bed,
 static const char *examine_map(const struct testbed *bed, const struct cluster_map *map)
 {
     struct buf stored = {0};
-    const char *keyspace = bed->driver->locate(ROUND_KEYS - 1, &stored);
+    const char *keyspace = driver_locate(bed, ROUND_KEYS - 1, &stored);
     buf_deinit(&stored);
     if (map == NULL || cluster_map_keyspace_by_name(map, bytes_of_text(keyspace)) == NULL) {
         return "there is no keyspace";

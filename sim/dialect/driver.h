@@ -3,6 +3,7 @@
 #ifndef Q_SIM_DIALECT_DRIVER_H
 #define Q_SIM_DIALECT_DRIVER_H
 
+#include "front/http/http_dialect.h"
 #include "sim/dialect/sockets.h"
 #include "sim/dialect/testbed.h"
 
@@ -29,6 +30,9 @@ struct admin_call {
     char body[96];
     node_id adds;    /* The host that it adds, ... */
     node_id removes; /* ... or removes; NODE_NONE = none. */
+    /* The two commands of `sharded` that may evict; 0 = another one. */
+    uint32_t shard_count;
+    uint32_t grows_shard; /* From 1. */
 };
 
 struct dialect_driver {
@@ -45,10 +49,13 @@ struct dialect_driver {
     void (*draw_layout)(struct testbed *bed);
     /* Adds what the host's command line says to the profile's settings. */
     void (*configure)(const struct testbed *bed, node_id place, struct node_options *options);
-    /* The name of the key's keyspace. It may replace `stored`, which has the key's name. */
+    /* The name of the key's keyspace. It may replace `stored`, which has the key's name. NULL =
+     * that of `http`. */
     const char *(*locate)(uint32_t key, struct buf *stored);
-    /* Draws the guarantee that a request for the key asks for. */
+    /* Draws the guarantee that a request for the key asks for. NULL = causal consistency, except
+     * for one request in `sessionless_one_in`. */
     enum order_session (*draw_session)(struct testbed *bed, uint32_t key);
+    uint32_t sessionless_one_in;
     enum history_outcome (*send)(struct testbed *bed, struct key_call *call);
     /* The rest may be NULL. */
     /* Replaces hosts_found. */
@@ -62,7 +69,7 @@ struct dialect_driver {
     void (*write_invitation)(node_id place, node_id lost, struct admin_call *out_call);
     /* Does what the manual asks of an operator after the faults have ended. */
     void (*repair)(struct testbed *bed);
-    /* Whether a member takes requests on keys; NULL = all do. */
+    /* Whether a member takes requests; NULL = all do. */
     bool (*serves)(struct testbed *bed, node_id place);
     /* Checks what the interface says about a converged cluster whose keys have these values. */
     void (*check_view)(struct testbed *bed, const uint32_t values[ROUND_KEYS]);
@@ -79,6 +86,21 @@ static inline const char *driver_method(enum order_verb verb)
 {
     static const char *const METHODS[] = {"GET", "PUT", "DELETE", "POST"};
     return METHODS[verb];
+}
+
+static inline const char *driver_locate(const struct testbed *bed, uint32_t key, struct buf *stored)
+{
+    return bed->driver->locate != NULL ? bed->driver->locate(key, stored)
+                                       : bed->driver->http->keyspace;
+}
+
+static inline enum order_session driver_draw_session(struct testbed *bed, uint32_t key)
+{
+    if (bed->driver->draw_session != NULL) {
+        return bed->driver->draw_session(bed, key);
+    }
+    return prng_chance(&bed->prng, 1, bed->driver->sessionless_one_in) ? ORDER_NO_SESSION
+                                                                       : ORDER_FIRST_CLIENT;
 }
 
 static inline int64_t driver_count_keys(const uint32_t values[ROUND_KEYS])

@@ -7,6 +7,7 @@
 #include "front/turn.h"
 #include "node/control/map/removal.h"
 #include "sim/dialect/driver.h"
+#include "sim/dialect/kept_data.h"
 #include "sim/operator/profiles.h"
 #include "sim/world/engine.h"
 
@@ -50,12 +51,33 @@ static struct rescue_disk open_storage(struct testbed *bed, node_id place)
     return (struct rescue_disk){disk_files(storage->disk), storage->engine, WAL_SEGMENT_SIZE};
 }
 
+static void set_data_aside(struct testbed *bed, node_id place)
+{
+    kept_data_read(bed, place);
+    if ((bed->round.impaired & host_bit(place)) != 0) {
+        losses_note_lost_disk(bed, place);
+    }
+}
+
+static int copy_directory(struct testbed *bed, node_id place, struct files *files)
+{
+    testbed_trace(bed, "host %u sets a copy of its data aside", place);
+    if ((bed->round.impaired & host_bit(place)) == 0 ||
+        ((bed->round.removed & host_bit(place)) == 0 && bed->round.evictors == 0)) {
+        violation_report(&bed->violation, "set_aside",
+                         "host %u sets data aside, but was not removed during a fault", place);
+    }
+    set_data_aside(bed, place);
+    return removal_take_next_map(files);
+}
+
 static int start_node(struct testbed *bed, node_id place, char error[ERROR_SIZE])
 {
     const struct rescue_disk disk = open_storage(bed, place);
     hosts_configure(bed, place, &bed->ward.options);
     bed->ward.options.seed = prng_next(&bed->prng);
-    int err = rescue_alone_finish(&disk, error, ERROR_SIZE);
+    int err = removal_needs_copy(disk.files) ? copy_directory(bed, place, disk.files) : Q_OK;
+    err = err == Q_OK ? rescue_alone_finish(&disk, error, ERROR_SIZE) : err;
     if (err == Q_OK) {
         err = ward_start(&bed->ward, place, disk.files, disk.engine, error, ERROR_SIZE);
     }
@@ -67,6 +89,7 @@ static int start_node(struct testbed *bed, node_id place, char error[ERROR_SIZE]
     (void)snprintf(address.name, sizeof address.name, "%s", bed->driver->http->name);
     (void)snprintf(address.host, sizeof address.host, "10.0.0.%u", place);
     node_advertise(node->control, &address, bed->driver->kind == SESSION_HTTP ? 1 : 0);
+    removal_enable_copies(node->control);
     ward_watch_links(&bed->ward, place);
     bed->hosts[place].front.node = node;
     return Q_OK;
@@ -92,11 +115,10 @@ static bool start_over(struct testbed *bed, node_id place)
     struct removal removal = {0};
     const bool is_stored = removal_is_pending(open_storage(bed, place).files, &removal);
     const bool keeps_data = is_stored && removal.keeps_data;
-    const bool had_fault = (bed->round.impaired & host_bit(place)) != 0;
     testbed_trace(bed, "host %u has left the cluster, and %s its data", place,
                   keeps_data ? "keeps" : "drops");
-    if (keeps_data && had_fault) {
-        losses_note_lost_disk(bed, place);
+    if (keeps_data) {
+        set_data_aside(bed, place);
     }
     ward_storage_deinit(&host->storage);
     host->was_removed = true;
@@ -138,11 +160,11 @@ static void end_process(struct testbed *bed, node_id place)
         go_on_alone(bed, place);
         return;
     }
-    if (health != Q_EGONE) {
+    if (health != Q_EGONE && health != Q_EAGAIN) {
         violation_report(&bed->violation, "stops", "host %u stops: %s", place, reason);
     }
     hosts_crash(bed, place, false);
-    if (health == Q_EGONE && start_over(bed, place)) {
+    if (health == Q_EAGAIN || (health == Q_EGONE && start_over(bed, place))) {
         hosts_start(bed, place);
     }
 }
@@ -276,6 +298,27 @@ uint32_t hosts_in_map(const struct cluster_map *map)
     uint32_t hosts = 0;
     for (size_t i = 0; i < map->node_count; i++) {
         hosts |= host_bit(hosts_place_of(&map->nodes[i]));
+    }
+    return hosts;
+}
+
+uint32_t hosts_of_members(const struct cluster_map *map, const struct cluster_members *members)
+{
+    uint32_t hosts = 0;
+    for (size_t i = 0; i < members->count; i++) {
+        hosts |= host_bit(hosts_place_of(cluster_map_node(map, members->nodes[i])));
+    }
+    return hosts;
+}
+
+uint32_t hosts_without_shard(const struct cluster_map *map)
+{
+    uint32_t hosts = hosts_in_map(map);
+    for (size_t i = 0; i < map->shard_count; i++) {
+        const struct cluster_shard *shard = &map->shards[i];
+        if (cluster_shard_is_leaderless(map, shard)) {
+            hosts &= ~hosts_of_members(map, &shard->target);
+        }
     }
     return hosts;
 }

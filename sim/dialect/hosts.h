@@ -21,6 +21,9 @@ void hosts_crash(struct testbed *bed, node_id place, bool loses_power);
 const struct cluster_map *hosts_map(const struct testbed *bed, node_id place);
 node_id hosts_place_of(const struct cluster_node *member);
 uint32_t hosts_in_map(const struct cluster_map *map);
+uint32_t hosts_of_members(const struct cluster_map *map, const struct cluster_members *members);
+/* The members that are in the target of no leaderless shard. */
+uint32_t hosts_without_shard(const struct cluster_map *map);
 uint32_t hosts_installed(const struct testbed *bed);
 /* Those that run and have a cluster map. */
 uint32_t hosts_in_cluster(const struct testbed *bed);

@@ -1,7 +1,7 @@
 #include "sim/dialect/losses.h"
 
 #include "base/check.h"
-#include "sim/dialect/driver.h"
+#include "sim/dialect/evictions.h"
 #include "sim/dialect/hosts.h"
 
 #include <inttypes.h>
@@ -20,27 +20,9 @@ static uint64_t note_members(const struct cluster_map *map,
     uint64_t nodes = 0;
     for (size_t i = 0; i < members->count; i++) {
         nodes |= node_bit(members->nodes[i]);
-        *holders |= host_bit(hosts_place_of(cluster_map_node(map, members->nodes[i])));
     }
+    *holders |= hosts_of_members(map, members);
     return nodes;
-}
-
-/* NULL unless the key is in a leaderless keyspace that exists. */
-static const struct cluster_shard *find_shard(const struct testbed *bed,
-                                              const struct node_context *ctx,
-                                              uint32_t key)
-{
-    struct buf stored = {0};
-    buf_append_format(&stored, "k%u", key);
-    const struct cluster_keyspace *keyspace =
-        node_keyspace_by_name(ctx, bytes_of_text(bed->driver->locate(key, &stored)));
-    const struct cluster_shard *shard = NULL;
-    if (keyspace != NULL && keyspace->engine == CLUSTER_ENGINE_LEADERLESS) {
-        shard = cluster_map_shard(node_map(ctx),
-                                  node_group_of_key(ctx, keyspace->id, buf_bytes(&stored)));
-    }
-    buf_deinit(&stored);
-    return shard;
 }
 
 static void print_members(const struct cluster_members *members, struct buf *out)
@@ -81,6 +63,21 @@ static bool was_last(uint64_t node, uint64_t nodes, uint64_t gone)
     return (nodes & node) != 0 && (nodes & ~gone) == 0;
 }
 
+const struct cluster_shard *losses_find_shard(const struct testbed *bed,
+                                              const struct node_context *ctx,
+                                              uint32_t key,
+                                              struct buf *stored)
+{
+    buf_append_format(stored, "k%u", key);
+    const struct cluster_keyspace *keyspace =
+        node_keyspace_by_name(ctx, bytes_of_text(driver_locate(bed, key, stored)));
+    if (keyspace == NULL || keyspace->engine != CLUSTER_ENGINE_LEADERLESS) {
+        return NULL;
+    }
+    return cluster_map_shard(node_map(ctx),
+                             node_group_of_key(ctx, keyspace->id, buf_bytes(stored)));
+}
+
 void losses_note_map(struct testbed *bed, node_id place)
 {
     const struct node_context *ctx = ward_node(&bed->ward, place)->ctx;
@@ -96,15 +93,22 @@ void losses_note_map(struct testbed *bed, node_id place)
             map->nodes[i].state == CLUSTER_NODE_REMOVING ? node_bit(map->nodes[i].id) : 0;
     }
     for (uint32_t key = 0; key < ROUND_KEYS; key++) {
-        const struct cluster_shard *shard = find_shard(bed, ctx, key);
+        struct buf stored = {0};
+        const struct cluster_shard *shard = losses_find_shard(bed, ctx, key, &stored);
+        buf_deinit(&stored);
         if (shard != NULL) {
             view->replicas[key] = note_members(map, &shard->replicas, &bed->losses.holders[key]);
             view->targets[key] = note_members(map, &shard->target, &bed->losses.holders[key]);
+            /* A reshard can end just after a new shard has lost the replicas that were filled. */
+            if ((view->replicas[key] & ~bed->losses.forfeited) == 0) {
+                bed->order.losses[key] = ORDER_LOSS_ALL;
+            }
         }
     }
     if (bed->is_verbose) {
         trace_map(bed, place, map);
     }
+    evictions_check(bed, map);
 }
 
 void losses_forfeit(struct testbed *bed, node_id place)
@@ -138,7 +142,12 @@ void losses_conclude(struct testbed *bed)
         if (lost == 0) {
             bed->order.losses[key] = ORDER_LOSS_NONE;
         } else if (bed->order.losses[key] == ORDER_LOSS_NONE) {
-            bed->order.losses[key] = lost == 1 ? ORDER_LOSS_SINGLE_COPIES : ORDER_LOSS_ROUND;
+            /* The replica manager writes to one replica while the others are down. */
+            const bool may_lack_quorum =
+                bed->manager != NULL &&
+                hosts_count(bed->round.impaired & bed->losses.holders[key]) > 1;
+            bed->order.losses[key] =
+                lost == 1 && !may_lack_quorum ? ORDER_LOSS_SINGLE_COPIES : ORDER_LOSS_ROUND;
         }
     }
 }

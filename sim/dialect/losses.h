@@ -3,7 +3,8 @@
  * A replica is *forfeited* when its disk is wiped, or when a client removes it while it cannot
  * answer. A key may be lost whole only if that happens to its last replica. The round's writes to
  * a key may be lost if one of its replicas was wiped, or was removed during a fault and has set its
- * data aside. A removed node that deletes its data excuses nothing.
+ * data aside, where kept_data.h looks for them. A removed node that deletes its data excuses
+ * nothing.
  */
 #ifndef Q_SIM_DIALECT_LOSSES_H
 #define Q_SIM_DIALECT_LOSSES_H
@@ -12,6 +13,8 @@
 #include "sim/check/models/write_order.h"
 #include "sim/world/limits.h"
 
+struct buf;
+struct node_context;
 struct testbed;
 
 /* Where one host's newest map has the keys. Sets of nodes have a bit for each node id. */
@@ -32,6 +35,11 @@ struct losses {
     uint32_t holders[ROUND_KEYS];                /* Hosts that any map gave the key to. */
 };
 
+/* NULL unless the key is in a leaderless keyspace that exists. `stored` gets its name there. */
+const struct cluster_shard *losses_find_shard(const struct testbed *bed,
+                                              const struct node_context *ctx,
+                                              uint32_t key,
+                                              struct buf *stored);
 /* Call it after each turn of a host that has a map. */
 void losses_note_map(struct testbed *bed, node_id place);
 void losses_forfeit(struct testbed *bed, node_id place);

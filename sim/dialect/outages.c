@@ -20,12 +20,17 @@ struct outage {
     uint64_t length_ms;
 };
 
-static void impair(struct testbed *bed, uint32_t hosts, uint64_t length_ms)
+static void impair(struct testbed *bed, uint32_t hosts, uint64_t length_ms, bool is_away)
 {
     const uint64_t until_ms = testbed_now(bed) + length_ms;
     bed->faults++;
     bed->round.impaired |= hosts;
+    bed->round.faulty |= hosts;
     for (node_id place = 1; place <= TESTBED_HOSTS; place++) {
+        if ((hosts & host_bit(place)) != 0 && is_away &&
+            bed->hosts[place].away_until_ms < until_ms) {
+            bed->hosts[place].away_until_ms = until_ms;
+        }
         if ((hosts & host_bit(place)) != 0 && bed->hosts[place].impaired_until_ms < until_ms) {
             bed->hosts[place].impaired_since_ms = testbed_now(bed);
             bed->hosts[place].impaired_until_ms = until_ms;
@@ -62,7 +67,7 @@ static void crash(struct testbed *bed, const struct outage *outage)
     if ((bed->round.held_down & host_bit(place)) != 0) {
         return;
     }
-    impair(bed, host_bit(place), outage->length_ms);
+    impair(bed, host_bit(place), outage->length_ms, true);
     bed->round.held_down |= host_bit(place);
     hosts_crash(bed, place, prng_chance(&bed->prng, 1, 2));
     if (outage->kind == OUTAGE_WIPE && may_wipe(bed, place)) {
@@ -85,7 +90,7 @@ static void pause_host(struct testbed *bed, const struct outage *outage)
         return;
     }
     testbed_trace(bed, "host %u pauses for %" PRIu64 " ms", outage->place, outage->length_ms);
-    impair(bed, host_bit(outage->place), outage->length_ms);
+    impair(bed, host_bit(outage->place), outage->length_ms, true);
     process->paused_until_ms = testbed_now(bed) + outage->length_ms;
     bed->hosts[outage->place].paused_until_ms = process->paused_until_ms;
     testbed_sleep(bed, outage->length_ms);
@@ -134,7 +139,7 @@ static void partition(struct testbed *bed, const struct outage *outage)
     const uint64_t shape = prng_below(&bed->prng, 4);
     const uint32_t side = host_bit(outage->place) | (shape == 0 ? second : 0);
     const uint32_t other_side = shape == 1 ? second : (host_bit(TESTBED_HOSTS + 1) - 1) & ~side;
-    impair(bed, side, outage->length_ms);
+    impair(bed, side, outage->length_ms, shape != 1);
     bed->round.impaired |= other_side;
     bed->round.has_partition = true;
     uint64_t held_ms = prng_chance(&bed->prng, 1, 4) ? 0 : TCP_TIMEOUT_MS;

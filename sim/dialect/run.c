@@ -5,6 +5,7 @@
 #include "sim/dialect/clients.h"
 #include "sim/dialect/convergence.h"
 #include "sim/dialect/hosts.h"
+#include "sim/dialect/kept_data.h"
 #include "sim/dialect/outages.h"
 #include "sim/world/world.h"
 
@@ -75,6 +76,7 @@ static void run_rounds(struct testbed *bed, void *argument)
         dialect_clients_read_all(bed, clients, values);
         losses_conclude(bed);
         write_order_check(&bed->order);
+        kept_data_check(bed, values);
         if (bed->driver->check_view != NULL && !testbed_has_failed(bed)) {
             bed->driver->check_view(bed, values);
         }

@@ -13,6 +13,7 @@
 #include "sim/world/ward_storage.h"
 
 #define TESTBED_HOSTS       7
+#define TESTBED_HOST_SETS   (2U << TESTBED_HOSTS)
 #define TESTBED_CLIENT_PORT 8080
 #define TESTBED_PEER_PORT   18080
 /* The replica manager has a front end and no node. */
@@ -34,6 +35,7 @@ struct testbed_host {
     node_id removed_via; /* The host that was last asked to remove it. */
     uint64_t impaired_since_ms;
     uint64_t impaired_until_ms; /* The end of its latest fault. */
+    uint64_t away_until_ms;     /* Of the latest that is more than one broken link. */
     uint64_t paused_until_ms;   /* Of its latest pause, even if a crash has ended that. */
 };
 
@@ -50,13 +52,18 @@ struct testbed_task {
 struct testbed_round {
     size_t disturbances; /* Faults and operators that have not ended. */
     uint32_t impaired;   /* Hosts that have had a fault. */
+    uint32_t faulty;     /* The same, without the larger sides of partitions. */
     uint32_t held_down;  /* Hosts that a fault keeps down now. */
     uint32_t wiped;      /* Hosts that lose their disk. */
     uint32_t added;      /* Hosts that the operator has asked to add, ... */
     uint32_t removed;    /* ... and to remove. */
     bool is_healed;      /* The faults and the repairs have ended. */
     bool has_commands;
-    bool has_partition; /* Now. */
+    bool has_unanswered; /* Some command has had no definite answer. */
+    bool has_partition;  /* Now. */
+    uint32_t evictors;   /* Hosts that were sent a command that may evict. */
+    /* For each set of silent hosts, those of them that block such a command. */
+    uint32_t blockers[TESTBED_HOST_SETS];
 };
 
 struct testbed {
@@ -69,11 +76,11 @@ struct testbed {
     uint64_t operations;
     uint64_t faults;
     uint32_t founder_count; /* They are the first hosts. */
-    uint32_t layout;        /* SHARD_COUNT of `sharded`, or K of `partitioned`. */
+    uint32_t layout;        /* The shards of `sharded` or `replicas`, or K of `partitioned`. */
     uint32_t members;       /* The hosts in the cluster when it last converged. */
     uint64_t first_cluster_id;
-    bool has_gone_alone;        /* Only that gives the cluster another id. */
-    bool has_unfinished_change; /* Some command of the operator has not had a definite answer. */
+    bool has_gone_alone; /* Only that gives the cluster another id. */
+    uint32_t undecided;  /* Hosts whose addition or removal has had no definite answer. */
     struct testbed_host hosts[TESTBED_HOSTS + 1];
     struct testbed_round round;
     struct write_order order;

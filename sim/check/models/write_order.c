@@ -158,6 +158,7 @@ void write_order_start(struct write_order *order, const uint32_t values[ROUND_KE
 {
     memset(order->sessions, 0, sizeof order->sessions);
     order->ignores_sessions = false;
+    order->kept = (struct order_set){0};
     order->count = ROUND_KEYS;
     for (uint32_t key = 0; key < ROUND_KEYS; key++) {
         order->losses[key] = ORDER_LOSS_NONE;
@@ -241,6 +242,37 @@ void write_order_check(struct write_order *order)
             check_absence(order, op);
         } else if (op->verb == ORDER_APPEND) {
             check_append(order, i);
+        }
+    }
+}
+
+void write_order_note_kept(struct write_order *order, uint32_t key, uint32_t value)
+{
+    for (size_t i = 0; i < order->count; i++) {
+        const struct order_op *op = &order->ops[i];
+        if (op->key == key && op->verb != ORDER_GET && op->value == value) {
+            set_add(&order->kept, i);
+        }
+    }
+}
+
+void write_order_check_kept(const struct write_order *order, uint32_t key)
+{
+    for (size_t i = 0; i < order->count; i++) {
+        const struct order_op *write = &order->ops[i];
+        if (write->key != key || write->verb == ORDER_GET || write->outcome != HISTORY_OK) {
+            continue;
+        }
+        bool is_kept = set_has(&order->kept, i);
+        for (size_t k = ROUND_KEYS; k < order->count && !is_kept; k++) {
+            is_kept = set_has(&order->kept, k) && order->ops[k].key == key &&
+                      order->ops[k].outcome != HISTORY_FAILED && !set_has(&write->past, k);
+        }
+        if (!is_kept) {
+            violation_report(order->violation, "set_aside",
+                             "w%u of key %u, written at %" PRIu64
+                             " ms, is neither in the cluster nor set aside",
+                             write->value, key, write->began_ms);
         }
     }
 }

@@ -64,6 +64,7 @@ struct write_order {
     size_t count;
     struct order_op ops[ORDER_OPS_MAX]; /* The first ROUND_KEYS are the starting values. */
     struct order_set sessions[ORDER_SESSIONS_MAX];
+    struct order_set kept; /* The writes that write_order_note_kept has found. */
     /* The longest value read so far of the one key that is appended to. It spans rounds. */
     size_t list_size;
     uint32_t list[ORDER_LIST_MAX];
@@ -84,5 +85,9 @@ void write_order_read_list(struct write_order *order, const uint32_t *elements, 
 void write_order_forget(struct write_order *order, uint32_t session);
 /* Reports the first violation of the round. The list must have been read after the last append. */
 void write_order_check(struct write_order *order);
+/* The key has this value in the converged cluster, or in data that a node has set aside. */
+void write_order_note_kept(struct write_order *order, uint32_t key, uint32_t value);
+/* Each acknowledged write of the key must be kept, or else a write that may have replaced it. */
+void write_order_check_kept(const struct write_order *order, uint32_t key);
 
 #endif

@@ -322,6 +322,7 @@ void manager_start(struct testbed *bed)
                                           .ask = ask,
                                           .disconnect = disconnect,
                                           .http = send_http};
+    replicas->shard_count = bed->layout;
     replicas_find_members(replicas, bed->founder_count);
     for (size_t i = 0; i < replicas->count; i++) {
         (void)snprintf(replicas->nodes[i].peer, sizeof replicas->nodes[i].peer, "10.0.0.%u:%d",

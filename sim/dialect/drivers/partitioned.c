@@ -27,19 +27,6 @@ static void configure(const struct testbed *bed, node_id place, struct node_opti
     }
 }
 
-static const char *locate(uint32_t key, struct buf *stored)
-{
-    (void)key;
-    (void)stored;
-    return partitioned_dialect.keyspace;
-}
-
-static enum order_session draw_session(struct testbed *bed, uint32_t key)
-{
-    (void)key;
-    return prng_chance(&bed->prng, 1, 5) ? ORDER_NO_SESSION : ORDER_FIRST_CLIENT;
-}
-
 static enum history_outcome read_error(struct testbed *bed,
                                        const struct http_trip *trip,
                                        struct key_call *call)
@@ -119,16 +106,19 @@ static int64_t partition_of(struct testbed *bed, node_id place)
 /* An interrupted view change can leave a member without a partition. To clients it is idle. */
 static bool serves(struct testbed *bed, node_id place)
 {
-    return !bed->has_unfinished_change || partition_of(bed, place) >= 0;
+    const struct cluster_map *map = hosts_map(bed, place);
+    return map != NULL && (hosts_without_shard(map) & host_bit(place)) == 0;
 }
 
 static void check_view(struct testbed *bed, const uint32_t values[ROUND_KEYS])
 {
     bool is_counted[UINT8_MAX + 1] = {false};
     uint32_t partitions = 0;
+    uint32_t nodes = 0;
     int64_t keys = 0;
     for (node_id place = 1; place <= TESTBED_HOSTS; place++) {
         const int64_t id = partition_of(bed, place);
+        nodes += id >= 0;
         if (id >= 0 && !is_counted[(uint8_t)id]) {
             is_counted[(uint8_t)id] = true;
             partitions++;
@@ -140,8 +130,7 @@ static void check_view(struct testbed *bed, const uint32_t values[ROUND_KEYS])
                          "the partitions count %" PRId64 " of %" PRId64 " keys", keys,
                          driver_count_keys(values));
     }
-    const uint32_t nodes = hosts_count(bed->members);
-    if (!bed->has_unfinished_change && partitions != (nodes + bed->layout - 1) / bed->layout) {
+    if (partitions != (nodes + bed->layout - 1) / bed->layout) {
         violation_report(&bed->violation, "view", "%u nodes with K=%u are in %u partitions", nodes,
                          bed->layout, partitions);
     }
@@ -156,8 +145,7 @@ const struct dialect_driver PARTITIONED_DRIVER = {
     .deadline_ms = 1000,
     .draw_layout = draw_layout,
     .configure = configure,
-    .locate = locate,
-    .draw_session = draw_session,
+    .sessionless_one_in = 5,
     .send = send_call,
     .draw_command = draw_command,
     .write_invitation = write_invitation,

@@ -15,6 +15,8 @@ static void draw_layout(struct testbed *bed)
 {
     bed->founder_count =
         prng_chance(&bed->prng, 2, 3) ? 3 : (uint32_t)prng_between(&bed->prng, 2, 5);
+    /* The cost of a run grows with its shards, so most runs have fewer than the default. */
+    bed->layout = prng_chance(&bed->prng, 1, 4) ? 0 : (uint32_t)prng_between(&bed->prng, 3, 7);
 }
 
 static void configure(const struct testbed *bed, node_id place, struct node_options *options)

@@ -24,19 +24,6 @@ static void configure(const struct testbed *bed, node_id place, struct node_opti
                      host->is_founder ? bed->layout : 1, &options->own);
 }
 
-static const char *locate(uint32_t key, struct buf *stored)
-{
-    (void)key;
-    (void)stored;
-    return SHARDED_KEYSPACE;
-}
-
-static enum order_session draw_session(struct testbed *bed, uint32_t key)
-{
-    (void)key;
-    return prng_chance(&bed->prng, 1, 10) ? ORDER_NO_SESSION : ORDER_FIRST_CLIENT;
-}
-
 static enum history_outcome read_answer(struct testbed *bed,
                                         const struct http_trip *trip,
                                         struct key_call *call)
@@ -82,19 +69,6 @@ static enum history_outcome send_call(struct testbed *bed, struct key_call *call
     return outcome;
 }
 
-static uint32_t hosts_without_shard(const struct cluster_map *map)
-{
-    uint32_t hosts = hosts_in_map(map);
-    for (size_t i = 0; i < map->shard_count; i++) {
-        const struct cluster_shard *shard = &map->shards[i];
-        for (size_t k = 0; k < shard->target.count && cluster_shard_is_leaderless(map, shard);
-             k++) {
-            hosts &= ~host_bit(hosts_place_of(cluster_map_node(map, shard->target.nodes[k])));
-        }
-    }
-    return hosts;
-}
-
 static void write_address(node_id named, struct admin_call *out_call)
 {
     (void)snprintf(out_call->body, sizeof out_call->body, "{\"socket-address\":\"10.0.0.%u:%d\"}",
@@ -120,8 +94,9 @@ static void draw_command(struct testbed *bed,
     if (choice < 4) {
         const uint32_t most = (hosts_count(hosts_in_map(map)) + 1) / 2;
         (void)snprintf(out_call->path, sizeof out_call->path, "/shard/reshard");
-        (void)snprintf(out_call->body, sizeof out_call->body, "{\"shard-count\":%" PRIu64 "}",
-                       prng_between(&bed->prng, 1, most));
+        out_call->shard_count = (uint32_t)prng_between(&bed->prng, 1, most);
+        (void)snprintf(out_call->body, sizeof out_call->body, "{\"shard-count\":%u}",
+                       out_call->shard_count);
         return;
     }
     if (choice < 7) {
@@ -129,8 +104,9 @@ static void draw_command(struct testbed *bed,
         named = admin_pick_leaver(bed, map);
         out_call->removes = named;
     } else if (named != NODE_NONE && keyspace != NULL) {
-        (void)snprintf(out_call->path, sizeof out_call->path, "/shard/add-member/%" PRIu64,
-                       prng_between(&bed->prng, 1, keyspace->shard_count));
+        out_call->grows_shard = (uint32_t)prng_between(&bed->prng, 1, keyspace->shard_count);
+        (void)snprintf(out_call->path, sizeof out_call->path, "/shard/add-member/%u",
+                       out_call->grows_shard);
     } else {
         named = hosts_pick_spare(bed, map, true);
         out_call->adds = named;
@@ -173,8 +149,7 @@ const struct dialect_driver SHARDED_DRIVER = {
     .deadline_ms = 1000,
     .draw_layout = draw_layout,
     .configure = configure,
-    .locate = locate,
-    .draw_session = draw_session,
+    .sessionless_one_in = 10,
     .send = send_call,
     .draw_command = draw_command,
     .write_invitation = write_invitation,

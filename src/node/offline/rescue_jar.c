@@ -31,7 +31,7 @@ static void no_log(void *context)
 }
 
 /* As it was started when the cluster formed; everything else is in the directory. */
-static struct node_options *make_options(const struct identity *identity, uint64_t segment_size)
+struct node_options *jar_options_new(const struct identity *identity, uint64_t segment_size)
 {
     struct node_options *options = heap_alloc(sizeof *options);
     *options = (struct node_options){
@@ -73,7 +73,7 @@ int jar_open(struct jar *jar,
                                 .peer_begin = no_peer,
                                 .peer_end = nothing_sent,
                                 .log_start = no_log}};
-    struct node_options *options = make_options(identity, disk->wal_segment_size);
+    struct node_options *options = jar_options_new(identity, disk->wal_segment_size);
     const int err = node_start(options, &jar->env, &jar->node, error, error_size);
     heap_free(options);
     return err;

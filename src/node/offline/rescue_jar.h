@@ -16,6 +16,8 @@ struct jar {
     struct node *node; /* Owned. */
 };
 
+/* The options that jar_open uses. The caller owns them. */
+struct node_options *jar_options_new(const struct identity *identity, uint64_t segment_size);
 /* Q_OK, or the error of node_start with its text. `identity` is that of the directory, which
  * belongs to a cluster. */
 int jar_open(struct jar *jar,

@@ -128,7 +128,22 @@ TEST(a_list_has_each_acknowledged_append_once_and_in_order)
     EXPECT(strcmp(violation.checker, "list") == 0);
 }
 
-TEST_MAIN(CASE(a_read_may_be_stale_until_its_client_depends_on_the_write),
+TEST(a_lost_write_or_a_later_one_must_be_set_aside)
+{
+    for (uint32_t kept = 1; kept <= 4; kept++) {
+        start();
+        put(A, X, 2);
+        put(A, X, 3);
+        record(A, ORDER_PUT, X, 4, HISTORY_UNKNOWN);
+        write_order_note_kept(&order, X, ORDER_ABSENT);
+        write_order_note_kept(&order, X, kept);
+        write_order_check_kept(&order, X);
+        EXPECT(violation.found == (kept < 3));
+    }
+}
+
+TEST_MAIN(CASE(a_lost_write_or_a_later_one_must_be_set_aside),
+          CASE(a_read_may_be_stale_until_its_client_depends_on_the_write),
           CASE(a_write_that_takes_effect_twice_is_found),
           CASE(refused_writes_and_values_of_earlier_rounds_must_not_appear),
           CASE(each_kind_of_loss_excuses_only_its_writes),

@@ -1,0 +1,113 @@
+#include "sim/dialect/kept_data.h"
+
+#include "base/err.h"
+#include "base/os/heap.h"
+#include "db/machine/versions.h"
+#include "node/control/map/removal.h"
+#include "node/leaderless/shards.h"
+#include "node/offline/rescue_jar.h"
+#include "node/raft/groups.h"
+#include "sim/world/engine.h"
+
+#define ERROR_SIZE 512
+
+static int recover(const struct rescue_disk *disk, char error[ERROR_SIZE])
+{
+    struct rescue_survey survey;
+    struct rescue_plan plan;
+    int err = rescue_survey_take(disk, &survey, error, ERROR_SIZE);
+    if (err != Q_OK) {
+        return err;
+    }
+    err = rescue_plan_make(&survey, 1, &plan, error, ERROR_SIZE);
+    if (err == Q_OK) {
+        err = rescue_apply(disk, &plan, error, ERROR_SIZE);
+        rescue_plan_deinit(&plan);
+    }
+    rescue_survey_deinit(&survey);
+    return err;
+}
+
+/* A node in a jar does not apply its leaderless logs, so an ordinary one takes its place. */
+static int start_offline(struct jar *jar, const struct rescue_disk *disk, char error[ERROR_SIZE])
+{
+    struct identity identity;
+    int err = identity_load(disk->files, &identity);
+    err = err == Q_OK ? jar_open(jar, disk, &identity, error, ERROR_SIZE) : err;
+    if (err != Q_OK) {
+        return err;
+    }
+    struct node_options *options = jar_options_new(&identity, disk->wal_segment_size);
+    options->is_in_jar = false;
+    jar_close(jar);
+    err = node_start(options, &jar->env, &jar->node, error, ERROR_SIZE);
+    heap_free(options);
+    return err;
+}
+
+/* Some dialects store w12 as a JSON string. */
+static uint32_t parse_value(struct bytes text)
+{
+    uint32_t value = ORDER_ABSENT;
+    for (size_t i = 0; i < text.size; i++) {
+        if (text.data[i] >= '0' && text.data[i] <= '9') {
+            value = 10 * value + (uint32_t)(text.data[i] - '0');
+        }
+    }
+    return value;
+}
+
+static void read_key(struct testbed *bed, const struct node *node, uint32_t key)
+{
+    struct buf name = {0};
+    struct stored_version stored;
+    const struct cluster_shard *shard = losses_find_shard(bed, node->ctx, key, &name);
+    struct leaderless_replica *replica =
+        shard != NULL ? groups_leaderless(node->groups, shard->group) : NULL;
+    if (replica != NULL && stored_read(&replica->machine, buf_bytes(&name), &stored) == Q_OK) {
+        if (stored.record.version.dot.hlc != 0) {
+            const uint32_t value = parse_value(stored.record.value);
+            testbed_trace(bed, "set aside: k%u w%u", key, value);
+            write_order_note_kept(&bed->order, key, value);
+        }
+        stored_release(&replica->machine, &stored);
+    }
+    buf_deinit(&name);
+}
+
+void kept_data_read(struct testbed *bed, node_id place)
+{
+    const struct ward_storage *storage = &bed->hosts[place].storage;
+    struct ward_storage copy = {disk_copy(storage->disk), sim_engine_copy(storage->engine)};
+    disk_boot(copy.disk);
+    sim_engine_power_on(copy.engine);
+    const struct rescue_disk disk = {disk_files(copy.disk), copy.engine,
+                                     bed->ward.options.wal_segment_size};
+    char error[ERROR_SIZE] = "";
+    struct jar jar;
+    int err = removal_needs_copy(disk.files) ? removal_mark_copy(disk.files) : Q_OK;
+    err = err == Q_OK ? recover(&disk, error) : err;
+    err = err == Q_OK ? start_offline(&jar, &disk, error) : err;
+    if (err == Q_OK) {
+        for (uint32_t key = 0; key < ROUND_KEYS; key++) {
+            read_key(bed, jar.node, key);
+        }
+        jar_close(&jar);
+    } else {
+        violation_report(&bed->violation, "set_aside",
+                         "the data of host %u cannot be recovered: %s: %s", place, err_text(err),
+                         error);
+    }
+    ward_storage_deinit(&copy);
+}
+
+void kept_data_check(struct testbed *bed, const uint32_t values[ROUND_KEYS])
+{
+    for (uint32_t key = 0; key < ROUND_KEYS; key++) {
+        if (bed->order.losses[key] != ORDER_LOSS_NONE &&
+            (bed->losses.holders[key] & bed->round.wiped) == 0) {
+            write_order_note_kept(&bed->order, key, values[key]);
+            write_order_check_kept(&bed->order, key);
+        }
+    }
+}
