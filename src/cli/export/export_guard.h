@@ -1,5 +1,5 @@
 /* Decides whether an export may replace existing data, by the import records in its backup
- * (docs/guide/export.md). The functions need a completed export_walk. */
+ * (docs/reference/migration.md). The functions need a completed export_walk. */
 #ifndef Q_CLI_EXPORT_EXPORT_GUARD_H
 #define Q_CLI_EXPORT_EXPORT_GUARD_H
 

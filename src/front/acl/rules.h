@@ -1,4 +1,4 @@
-/* The rules of ACL SETUSER: each changes the record of a user (docs/guide/users.md). */
+/* The rules of ACL SETUSER: each changes the record of a user (docs/reference/acl.md). */
 #ifndef Q_FRONT_ACL_RULES_H
 #define Q_FRONT_ACL_RULES_H
 
