@@ -95,11 +95,11 @@ static enum history_outcome send_call(struct testbed *bed,
     return outcome;
 }
 
-static bool send_recorded(struct testbed *bed,
-                          struct dialect_client *client,
-                          enum order_verb verb,
-                          uint32_t key,
-                          node_id place)
+enum history_outcome dialect_client_send(struct testbed *bed,
+                                         struct dialect_client *client,
+                                         enum order_verb verb,
+                                         uint32_t key,
+                                         node_id place)
 {
     struct key_call call = {.verb = verb, .key = key, .place = place};
     if (verb != ORDER_GET && bed->driver->has_list && key == DRIVER_LIST_KEY) {
@@ -120,7 +120,7 @@ static bool send_recorded(struct testbed *bed,
     const size_t index = write_order_invoke(&bed->order, &op);
     const enum history_outcome outcome = send_call(bed, client, &call);
     write_order_return(&bed->order, index, outcome, call.value);
-    return outcome == HISTORY_OK;
+    return outcome;
 }
 
 /* Requests to a paused host block the client for the whole fault, so most go elsewhere. */
@@ -147,7 +147,7 @@ static void run_client(struct testbed *bed, void *argument)
              left > 0 && bed->order.count < WORK_OPS_MAX; left--) {
             const enum order_verb verb =
                 VERBS[prng_below(&bed->prng, key < HOT_KEYS ? sizeof VERBS / sizeof VERBS[0] : 1)];
-            (void)send_recorded(bed, client, verb, key, pick_host(bed)); /* It may fail. */
+            (void)dialect_client_send(bed, client, verb, key, pick_host(bed)); /* It may fail. */
         }
     } while (bed->round.disturbances > 0 && !testbed_has_failed(bed));
     client->all->running--;
@@ -220,8 +220,8 @@ void dialect_clients_fill(struct testbed *bed,
     size_t retries = 0;
     for (uint32_t key = 0; key < ROUND_KEYS; key++) {
         while (values[key] == ORDER_ABSENT && !testbed_has_failed(bed) &&
-               !send_recorded(bed, &clients->each[key % DIALECT_CLIENTS], ORDER_PUT, key,
-                              testbed_pick(bed, hosts))) {
+               dialect_client_send(bed, &clients->each[key % DIALECT_CLIENTS], ORDER_PUT, key,
+                                   testbed_pick(bed, hosts)) != HISTORY_OK) {
             await_retry(bed, retries++, "written", key);
         }
     }

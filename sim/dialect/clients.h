@@ -18,6 +18,13 @@ struct dialect_clients {
     uint32_t last_value;
 };
 
+/* Sends one request to that host, and records it in the round's history. */
+enum history_outcome dialect_client_send(struct testbed *bed,
+                                         struct dialect_client *client,
+                                         enum order_verb verb,
+                                         uint32_t key,
+                                         node_id place);
+
 void dialect_clients_init(struct dialect_clients *clients);
 void dialect_clients_deinit(struct dialect_clients *clients);
 /* Writes the keys that `values` has as absent. The writes must succeed. Blocks. */

@@ -237,3 +237,16 @@ void outages_aim(struct testbed *bed, node_id place)
 {
     plan_any(bed, place, draw_log_uniform(&bed->prng, 5, 500), 60);
 }
+
+void outages_hold(struct testbed *bed, node_id place, uint32_t others, uint64_t length_ms)
+{
+    impair(bed, host_bit(place), length_ms);
+    set_links(bed, host_bit(place), others, LINK_HELD);
+    testbed_sleep(bed, length_ms);
+    set_links(bed, host_bit(place), others, LINK_UP);
+}
+
+void outages_kill(struct testbed *bed, node_id place, uint64_t length_ms)
+{
+    crash(bed, &(struct outage){OUTAGE_CRASH, place, 0, length_ms});
+}

@@ -7,6 +7,7 @@
 #include "sim/dialect/hosts.h"
 #include "sim/dialect/kept_data.h"
 #include "sim/dialect/outages.h"
+#include "sim/dialect/write_fault.h"
 #include "sim/world/world.h"
 
 #define ROUNDS 3
@@ -64,12 +65,16 @@ static void run_rounds(struct testbed *bed, void *argument)
     draw_hosts(bed);
     (bed->driver->start != NULL ? bed->driver->start : hosts_found)(bed);
     convergence_await(bed);
+    const unsigned aimed = write_fault_applies(bed) ? WRITE_FAULT_ROUNDS : 0;
     /* Round 0 only writes the keys. */
-    for (unsigned round = 0; round <= ROUNDS && !testbed_has_failed(bed); round++) {
+    for (unsigned round = 0; round <= aimed + ROUNDS && !testbed_has_failed(bed); round++) {
         testbed_trace(bed, "round %u", round);
         begin_round(bed, values);
         dialect_clients_fill(bed, clients, values);
-        if (round > 0) {
+        if (round > 0 && round <= aimed) {
+            write_fault_run(bed, clients);
+            bed->round.is_healed = true;
+        } else if (round > 0) {
             disturb(bed, clients);
         }
         convergence_await(bed);

@@ -3,6 +3,7 @@
 #include "base/hash.h"
 #include "base/os/fiber.h"
 #include "base/os/heap.h"
+#include "sim/dialect/driver.h"
 #include "sim/dialect/hosts.h"
 #include "sim/dialect/sockets.h"
 #include "sim/run/trace.h"
@@ -56,6 +57,7 @@ struct testbed *testbed_new(const struct dialect_driver *driver, uint64_t seed, 
     bed->driver = driver;
     bed->is_verbose = is_verbose;
     bed->order.violation = &bed->violation;
+    bed->order.deletes_need_value = driver != &NATIVE_DRIVER;
     prng_init(&bed->prng, seed);
     list_init(&bed->tasks);
     list_init(&bed->sockets);

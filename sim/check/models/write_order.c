@@ -116,22 +116,38 @@ static void check_value(struct write_order *order, const struct order_op *read)
     put_after_past(order, read, write);
 }
 
-static void check_absence(const struct write_order *order, const struct order_op *read)
+/* Whether `reader` may have found the result of a write with this verb. */
+static bool may_find(const struct write_order *order,
+                     const struct order_op *reader,
+                     enum order_verb verb)
 {
-    if (order->losses[read->key] == ORDER_LOSS_ALL) {
-        return;
-    }
-    for (size_t i = 0; i < read->begun_before_end; i++) {
+    for (size_t i = 0; i < reader->begun_before_end; i++) {
         const struct order_op *op = &order->ops[i];
-        if (op->key == read->key && op->verb == ORDER_DELETE && op->outcome != HISTORY_FAILED &&
-            find_newer(order, read, i) == NO_OP) {
-            return;
+        if (op->key == reader->key && op->verb == verb && op->outcome != HISTORY_FAILED &&
+            find_newer(order, reader, i) == NO_OP) {
+            return true;
         }
     }
-    violation_report(order->violation, "lost_key",
-                     "the read of key %u at %" PRIu64
-                     " ms finds nothing, and no deletion explains that",
-                     read->key, read->began_ms);
+    return order->losses[reader->key] == ORDER_LOSS_ALL;
+}
+
+static void check_absence(const struct write_order *order, const struct order_op *read)
+{
+    if (!may_find(order, read, ORDER_DELETE)) {
+        violation_report(order->violation, "lost_key",
+                         "the read of key %u at %" PRIu64
+                         " ms finds nothing, and no deletion explains that",
+                         read->key, read->began_ms);
+    }
+}
+
+static void check_deletion(const struct write_order *order, const struct order_op *deletion)
+{
+    if (order->deletes_need_value && !may_find(order, deletion, ORDER_PUT)) {
+        violation_report(order->violation, "deleted",
+                         "the deletion of key %u at %" PRIu64 " ms succeeds on an absent key",
+                         deletion->key, deletion->began_ms);
+    }
 }
 
 static void check_append(struct write_order *order, size_t index)
@@ -240,6 +256,8 @@ void write_order_check(struct write_order *order)
         const struct order_op *op = &order->ops[i];
         if (op->verb == ORDER_GET && op->outcome == HISTORY_OK && op->value == ORDER_ABSENT) {
             check_absence(order, op);
+        } else if (op->verb == ORDER_DELETE && op->outcome == HISTORY_OK) {
+            check_deletion(order, op);
         } else if (op->verb == ORDER_APPEND) {
             check_append(order, i);
         }

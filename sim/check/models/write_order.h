@@ -60,7 +60,8 @@ struct order_op {
 struct write_order {
     struct violation *violation; /* Borrowed. */
     enum order_loss losses[ROUND_KEYS];
-    bool ignores_sessions; /* This round's faults void all promises but convergence. */
+    bool ignores_sessions;   /* This round's faults void all promises but convergence. */
+    bool deletes_need_value; /* The interface refuses the deletion of an absent key. */
     size_t count;
     struct order_op ops[ORDER_OPS_MAX]; /* The first ROUND_KEYS are the starting values. */
     struct order_set sessions[ORDER_SESSIONS_MAX];

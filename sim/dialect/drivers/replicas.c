@@ -82,8 +82,10 @@ static enum history_outcome send_call(struct testbed *bed, struct key_call *call
         const bool is_absent =
             call->verb == ORDER_GET && !may_be_unreachable(bed, call->key, began_ms);
         outcome = is_absent ? HISTORY_OK : HISTORY_FAILED;
+    } else if (status == 503) {
+        outcome = http_trip_says(&trip, "may still take effect") ? HISTORY_UNKNOWN : HISTORY_FAILED;
     } else if (status != 200) {
-        outcome = status == 503 ? HISTORY_UNKNOWN : http_trip_unexpected(bed, &trip);
+        outcome = http_trip_unexpected(bed, &trip);
     }
     http_trip_deinit(&trip);
     return outcome;

@@ -38,8 +38,7 @@ static enum history_outcome read_answer(struct testbed *bed,
         return HISTORY_OK;
     }
     if (trip->status == 404 && call->verb != ORDER_PUT) {
-        /* A DELETE that finds nothing may still win against a concurrent PUT. */
-        return call->verb == ORDER_GET ? HISTORY_OK : HISTORY_UNKNOWN;
+        return call->verb == ORDER_GET ? HISTORY_OK : HISTORY_FAILED;
     }
     if (trip->status == 503) {
         return http_trip_says(trip, "Cannot forward request") ? HISTORY_UNKNOWN : HISTORY_FAILED;
