@@ -11,6 +11,7 @@
 #include "db/command.h"
 #include "db/request.h"
 #include "front/resp/resp_print.h"
+#include "node/leaderless/rounds/write_copy.h"
 
 struct resp_task;
 struct resp_session;
@@ -30,7 +31,9 @@ struct call {
     const struct cluster_keyspace *keyspace;
     struct request request;
     bool wants_meta; /* WITHMETA. */
-    bool is_push;    /* What it has printed is sent whatever CLIENT REPLY says. */
+    bool has_stamp;  /* STAMP, whose value is in ... */
+    struct write_copy copy;
+    bool is_push; /* What it has printed is sent whatever CLIENT REPLY says. */
     reply_adapter_fn adapt;
 };
 

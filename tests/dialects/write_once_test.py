@@ -6,7 +6,8 @@ import contextlib
 import os
 import signal
 
-from replicas_manager import Manager
+import redis
+from replicas_manager import NODE_PORTS_AWAY, Manager
 from view_cluster import SETTLE_S, Client, Partitioned, Sharded
 
 import released
@@ -89,6 +90,40 @@ def replicas():
     with paused(manager.pids()[0]):
         equal((manager.write("key", 1), manager.status("DELETE", "/delete/key")), (200, 200))
     manager.write_all("after", 3)
+    equal(manager.read("key"), 404)
+    manager.end()
+
+
+def error_of(client, line):
+    try:
+        return f"no error: {client.execute_command(*line.split())}"
+    except redis.ResponseError as error:
+        return str(error)
+
+
+@case("replicas: a write that is repeated with its STAMP at another node does not undo a later one")
+def stamps():
+    manager = Manager()
+    manager.start()
+    wait_until(lambda: manager.alive() == [0, 1, 2], SETTLE_S, "all nodes run")
+    manager.write_all("before", 3)
+    first, second = (redis.Redis("127.0.0.1", manager.port + NODE_PORTS_AWAY + 10 * node, db=1,
+                                 socket_timeout=SETTLE_S) for node in (0, 1))
+    stamp = first.execute_command("Q.WITH", "STAMP", "NEW", "SET", "key", 1)
+    equal(manager.read("key"), 404)
+    write = ("Q.WITH", "LEVEL", "all", "STAMP", stamp, "SET", "key", 1)
+    equal((first.execute_command(*write), manager.read("key")), (b"OK", 1))
+    equal(manager.status("DELETE", "/delete/key"), 200)
+    equal(second.execute_command(*write), b"OK")
+    for line, text in (("Q.WITH STAMP 5.1 SET key 2", "too old"),
+                       (f"Q.WITH STAMP {2 ** 63 - 1}.1 SET key 2", "in the future"),
+                       ("Q.WITH STAMP 5. SET key 2", "STAMP must be"),
+                       ("Q.WITH STAMP NEW GET key", "plain SET or DEL"),
+                       ("Q.WITH STAMP NONE DEL key other", "plain SET or DEL"),
+                       ("Q.WITH STAMP NONE SET key 2 EX 9", "plain SET or DEL"),
+                       ("SET key 2 STAMP NONE", "syntax")):
+        error = error_of(first, line)
+        expect(text in error, f"{line}: {error}")
     equal(manager.read("key"), 404)
     manager.end()
 

@@ -175,11 +175,12 @@ static bool ask(void *context,
         err = resp_reply_item(buf_bytes(&socket->in), &at, &transport->items[i]);
     }
     if (count > 4) {
+        const struct bytes *command = words + (count > 5 ? 5 : 3); /* Behind the options. */
         const struct bytes reply =
             err == Q_OK ? transport->items[0].bytes : bytes_of_text("no reply");
         testbed_trace(context, "manager at %u: %.*s %.*s %.*s -> %.*s", socket->place,
-                      (int)words[2].size, words[2].data, (int)words[3].size, words[3].data,
-                      (int)words[4].size, words[4].data, (int)reply.size,
+                      (int)words[2].size, words[2].data, (int)command[0].size, command[0].data,
+                      (int)command[1].size, command[1].data, (int)reply.size,
                       reply.size > 0 ? (const char *)reply.data : "");
     }
     connection->items = transport->items;

@@ -5,13 +5,15 @@
 
 #define GONE            0x80
 #define FOLLOWS_SIBLING 0x40
+#define STAMPED         0x20
 
 /* ---- bytes ---- */
 
 void cells_write(struct writer *w, const struct cell *cell)
 {
-    const unsigned flags =
-        (cell->is_gone ? GONE : 0u) | (cell->follows_sibling ? FOLLOWS_SIBLING : 0u);
+    const bool is_stamped = cell->kind == CELL_TEXT && cell->born.hlc != 0;
+    const unsigned flags = (is_stamped ? STAMPED : 0u) | (cell->is_gone ? GONE : 0u) |
+                           (cell->follows_sibling ? FOLLOWS_SIBLING : 0u);
     write_u8(w, (uint8_t)((unsigned)cell->kind | flags));
     write_u32(w, cell->dot.origin);
     write_u64(w, cell->dot.hlc);
@@ -19,6 +21,10 @@ void cells_write(struct writer *w, const struct cell *cell)
     case CELL_TEXT:
         write_u64(w, cell->expires);
         write_sized(w, cell->text);
+        if (is_stamped) {
+            write_u32(w, cell->born.origin);
+            write_u64(w, cell->born.hlc);
+        }
         return;
     case CELL_COUNT:
         write_u64(w, cell->since);
@@ -71,12 +77,21 @@ bool cells_next(struct reader *r, struct cell *out_cell)
     if (kind == (CELL_COUNT | FOLLOWS_SIBLING)) {
         *out_cell = (struct cell){.kind = CELL_COUNT, .follows_sibling = true};
     }
+    const bool is_stamped = (kind & ~(unsigned)GONE) == (CELL_TEXT | STAMPED);
+    if (is_stamped) {
+        out_cell->kind = CELL_TEXT;
+    }
     out_cell->dot.origin = read_u32(r);
     out_cell->dot.hlc = read_u64(r);
     switch (out_cell->kind) {
     case CELL_TEXT:
         out_cell->expires = read_u64(r);
         out_cell->text = read_sized(r);
+        if (is_stamped) {
+            out_cell->born.origin = read_u32(r);
+            out_cell->born.hlc = read_u64(r);
+            r->failed = r->failed || out_cell->born.hlc == 0;
+        }
         break;
     case CELL_COUNT:
         out_cell->since = read_u64(r);
@@ -185,6 +200,18 @@ static struct cell text_of(const struct cells *cells)
 struct dot cells_text_dot(const struct cells *cells)
 {
     return text_of(cells).dot;
+}
+
+static struct version version_of(const struct cell *cell)
+{
+    return (struct version){.dot = cell->dot,
+                            .stamp = cell->kind == CELL_TEXT ? cell->born : (struct dot){0}};
+}
+
+struct version cells_text_version(const struct cells *cells)
+{
+    const struct cell text = text_of(cells);
+    return version_of(&text);
 }
 
 static bool has_expired(const struct cell *text, hlc_time now)
@@ -439,9 +466,16 @@ static void add_seen(struct vector *seen, struct dot dot, hlc_time stable)
     }
 }
 
+static int compare_ages(const struct cell *a, const struct cell *b)
+{
+    const struct version of_a = version_of(a);
+    const struct version of_b = version_of(b);
+    return version_compare(&of_a, &of_b);
+}
+
 static struct cell newer_of(const struct cell *a, const struct cell *b)
 {
-    const int order = dot_compare(a->dot, b->dot);
+    const int order = compare_ages(a, b);
     struct cell cell = order > 0 || (order == 0 && !b->is_gone) ? *a : *b;
     const struct cell *replaced = a->replaced >= b->replaced ? a : b;
     cell.replaced = replaced->replaced;
@@ -510,6 +544,7 @@ void cells_of_version(const struct version *version, struct bytes text, struct w
     const struct cell cell = {.kind = CELL_TEXT,
                               .is_gone = version->is_tombstone,
                               .dot = version->dot,
+                              .born = version->stamp,
                               .expires = version->expires,
                               .text = text};
     write_head(w, version->dot);

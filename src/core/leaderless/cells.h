@@ -41,7 +41,8 @@
  *
  *   floor 8, count 1, and as many dots (origin 4, hlc 8): `seen`
  *   cells, ascending by kind and name: kind 1 (bit 7: gone) | origin 4 | hlc 8 | then
- *     text    expires 8, size 4, value
+ *     text    expires 8, size 4, value; with bit 5 of the kind (cluster version 5), the stamp of a
+ *             copy follows: origin 4, hlc 8
  *     count   since 8, sum 8, replaced 8, replaced sum 8; its name is its origin; bit 6 of the
  *             kind: it expires with the sibling that it was added to
  *     member  size 4, name
@@ -87,7 +88,7 @@ struct cell {
     struct dot dot;
     struct bytes name; /* Member, field. */
     /* Sibling: the write that it is from; `dot` may be the one that replaced it. Cover: it
-     * voids the writes of that origin after that time, up to `replaced`. */
+     * voids the writes of that origin after that time, up to `replaced`. Text: version.stamp. */
     struct dot born;
     struct bytes text; /* Text, sibling, field; the checkpoints of a history. */
     hlc_time expires;  /* Text, sibling; 0 = never. */
@@ -170,6 +171,8 @@ bool cells_parts_next(struct cells_parts *parts, struct bytes *out_part);
 void cells_describe(const struct cells *cells, struct version *version);
 /* The dot of the last SET or DEL, whichever is later; zeroed if there was neither. */
 struct dot cells_text_dot(const struct cells *cells);
+/* The dot and stamp of the last SET or DEL; zeroed if there is none. */
+struct version cells_text_version(const struct cells *cells);
 /* The same, when that is what reads find at `now`. */
 struct dot cells_shown_dot(const struct cells *cells, hlc_time now);
 

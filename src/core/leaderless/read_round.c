@@ -180,7 +180,7 @@ static bool has_had(const struct read_round *round, const struct read_answer *an
         return vector_dominates(is_there ? answer->state : answer->applied, &round->chosen_state);
     }
     if (version_exists(&answer->version)) {
-        return dot_compare(answer->version.dot, round->chosen.dot) >= 0;
+        return version_compare(&answer->version, &round->chosen) >= 0;
     }
     return vector_covers(answer->applied, round->chosen.dot);
 }
@@ -188,7 +188,7 @@ static bool has_had(const struct read_round *round, const struct read_answer *an
 /* More than the replica has answered with so far, or the value of that. */
 static bool is_news(const struct read_place *place, const struct read_answer *answer)
 {
-    const int order = dot_compare(answer->version.dot, place->version.dot);
+    const int order = version_compare(&answer->version, &place->version);
     if (answer->state != NULL && version_exists(&place->version)) {
         const bool is_more = !vector_dominates(&place->state, answer->state);
         return is_more || (answer->has_value && vector_dominates(answer->state, &place->state));
@@ -232,7 +232,7 @@ static struct version newest_answer(const struct read_round *round)
 {
     struct version newest = {0};
     for (size_t i = 0; i < round->place_count; i++) {
-        if (dot_compare(round->places[i].version.dot, newest.dot) > 0) {
+        if (version_compare(&round->places[i].version, &newest) > 0) {
             newest = round->places[i].version;
         }
     }
@@ -344,7 +344,7 @@ static bool is_within_reach(struct read_round *round,
         const struct read_place *place = place_of(round, holders->members[i].node);
         if (place != NULL && holders->members[i].is_live && version_exists(&place->version) &&
             (round->is_merged ? vector_dominates(&place->state, &wanted->state)
-                              : dot_compare(place->version.dot, wanted->version.dot) >= 0)) {
+                              : version_compare(&place->version, &wanted->version) >= 0)) {
             return true;
         }
     }

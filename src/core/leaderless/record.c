@@ -3,8 +3,32 @@
 #include "base/check.h"
 #include "base/err.h"
 
-enum flag { FLAG_TOMBSTONE = 1, FLAG_EXPIRES = 2, FLAG_DEPS = 4, FLAG_HEAD = 8, FLAG_MERGED = 16 };
-#define FLAGS_ALL 31
+enum flag {
+    FLAG_TOMBSTONE = 1,
+    FLAG_EXPIRES = 2,
+    FLAG_DEPS = 4,
+    FLAG_HEAD = 8,
+    FLAG_MERGED = 16,
+    FLAG_STAMP = 32
+};
+#define FLAGS_ALL 63
+
+void leaderless_stamp_encode(const struct version *version, struct writer *w)
+{
+    write_u32(w, version->stamp.origin);
+    write_u64(w, version->stamp.hlc);
+    write_u8(w, version->had_value);
+}
+
+void leaderless_stamp_decode(struct reader *r, struct version *version)
+{
+    version->stamp.origin = read_u32(r);
+    version->stamp.hlc = read_u64(r);
+    const uint8_t had_value = read_u8(r);
+    version->had_value = had_value == 1;
+    r->failed = r->failed || had_value > 1 || version->stamp.hlc == 0 ||
+                version->stamp.hlc >= version->dot.hlc;
+}
 
 void leaderless_record_encode(const struct leaderless_record *record, struct writer *w)
 {
@@ -16,11 +40,15 @@ void leaderless_record_encode(const struct leaderless_record *record, struct wri
     write_u8(w, (uint8_t)((version->is_tombstone ? FLAG_TOMBSTONE : 0) |
                           (version->expires != 0 ? FLAG_EXPIRES : 0) |
                           (record->has_deps ? FLAG_DEPS : 0) | (record->is_head ? FLAG_HEAD : 0) |
-                          (record->is_merged ? FLAG_MERGED : 0)));
+                          (record->is_merged ? FLAG_MERGED : 0) |
+                          (version->stamp.hlc != 0 ? FLAG_STAMP : 0)));
     write_u32(w, version->dot.origin);
     write_u64(w, version->dot.hlc);
     if (version->expires != 0) {
         write_u64(w, version->expires);
+    }
+    if (version->stamp.hlc != 0) {
+        leaderless_stamp_encode(version, w);
     }
     if (record->has_deps) {
         token_encode(&record->deps, w);
@@ -56,6 +84,9 @@ int leaderless_record_decode(struct bytes in, struct leaderless_record *out_reco
     record->version.dot.hlc = read_u64(&r);
     if ((flags & FLAG_EXPIRES) != 0) {
         record->version.expires = read_u64(&r);
+    }
+    if ((flags & FLAG_STAMP) != 0) {
+        leaderless_stamp_decode(&r, &record->version);
     }
     if (record->has_deps) {
         token_decode(&r, &record->deps);

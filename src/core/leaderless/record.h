@@ -2,13 +2,14 @@
  *
  * BYTES, little endian
  *
- *   flags 1 | origin 4 | hlc 8 | [expires 8] | [token] | key size 4 | key | value: the rest
+ *   flags 1 | origin 4 | hlc 8 | [expires 8] | [stamp] | [token] | key size 4 | key | value
  *
  *   bit 0  a tombstone, without a value
  *   bit 1  `expires` follows
  *   bit 2  the writer's token follows (token.h); dropped once it and the version are stable
  *   bit 3  only the head, which identifies the version: key and value are left out
  *   bit 4  the value is a CRDT (cells.h), whose head keeps `seen`; a write carries a delta
+ *   bit 5  a copy's stamp follows (version.h): origin 4, hlc 8, had a value 1. Cluster version 5
  */
 #ifndef Q_CORE_LEADERLESS_RECORD_H
 #define Q_CORE_LEADERLESS_RECORD_H
@@ -32,8 +33,13 @@ static inline void leaderless_record_clear(struct leaderless_record *record)
     memset(record, 0, offsetof(struct leaderless_record, deps.exact));
 }
 
+#define LEADERLESS_STAMP_SIZE 13
+void leaderless_stamp_encode(const struct version *version, struct writer *w);
+/* `version` has its dot. Fails `r` unless the stamp is below that. */
+void leaderless_stamp_decode(struct reader *r, struct version *version);
+
 /* What a record takes besides its key and value. */
-#define LEADERLESS_RECORD_HEAD_MAX (25 + TOKEN_SIZE_MAX)
+#define LEADERLESS_RECORD_HEAD_MAX (25 + LEADERLESS_STAMP_SIZE + TOKEN_SIZE_MAX)
 void leaderless_record_encode(const struct leaderless_record *record, struct writer *w);
 /* Q_OK, or Q_EPROTO when malformed; the record is then unspecified. Key and value borrow from the
  * input. */

@@ -7,7 +7,7 @@ bool version_replaces(const struct version *current,
     if (vector_covers(applied, incoming->dot)) {
         return false;
     }
-    return dot_compare(incoming->dot, current->dot) > 0;
+    return version_compare(incoming, current) > 0;
 }
 
 bool version_is_gone(const struct version *version, hlc_time now)
@@ -20,4 +20,10 @@ bool version_may_be_purged(const struct version *version, hlc_time stable, bool 
 {
     return version_exists(version) && version->dot.hlc <= stable && !is_moving &&
            version_is_gone(version, stable);
+}
+
+int version_compare(const struct version *a, const struct version *b)
+{
+    const int order = dot_compare(version_stamp(a), version_stamp(b));
+    return order != 0 ? order : dot_compare(a->dot, b->dot);
 }

@@ -11,6 +11,9 @@
  *
  * Read repair may store a version that V does not cover. V is not raised for it, because earlier
  * writes of its origin may be missing.
+ *
+ * Several replicas may each log a *copy* of one retried write, under their own dots. The copies
+ * share a *stamp*, which orders them in place of the dot, so no other write comes between them.
  */
 #ifndef Q_CORE_LEADERLESS_VERSION_H
 #define Q_CORE_LEADERLESS_VERSION_H
@@ -20,7 +23,9 @@
 /* Zeroed: there is none. */
 struct version {
     struct dot dot;
+    struct dot stamp; /* Of a copy, and below its dot; else zero. Cluster version 5. */
     bool is_tombstone;
+    bool had_value;   /* Of a copy: the write replaced a value. Later copies repeat that answer. */
     hlc_time expires; /* Reads as a tombstone from then on; 0 = never. */
 };
 
@@ -28,6 +33,15 @@ static inline bool version_exists(const struct version *version)
 {
     return version->dot.hlc != 0;
 }
+
+/* The write's place in the order of its key, and the version that clients see. */
+static inline struct dot version_stamp(const struct version *version)
+{
+    return version->stamp.hlc != 0 ? version->stamp : version->dot;
+}
+
+/* Orders by stamp, and the copies of one write by dot. */
+int version_compare(const struct version *a, const struct version *b);
 
 /* True when `incoming` is to be stored in place of `current`. `applied` is V of the replica before
  * this operation; for a unit of keys that is being moved here it is what was received of that unit,

@@ -8,7 +8,9 @@
 
 #define VALUE_TOMBSTONE    'T'
 #define GONE_SINCE_1970_MS 1
-#define HEAD_MAX           (VALUE_HEADER_SIZE_MAX + 5 + TOKEN_SIZE_MAX)
+#define HEAD_MAX           (VALUE_HEADER_SIZE_MAX + 5 + LEADERLESS_STAMP_SIZE + TOKEN_SIZE_MAX)
+
+enum row_flag { ROW_HAS_TOKEN = 1, ROW_HAS_STAMP = 2 };
 
 /* ---- rows ---- */
 
@@ -35,7 +37,11 @@ static int parse(const struct value *row, struct bytes key, struct leaderless_re
     out_record->version.expires = is_tombstone ? 0 : hlc_from_ms(row->expires_ms);
     out_record->version.dot.origin = read_u32(&r);
     out_record->version.dot.hlc = row->hlc;
-    out_record->has_deps = read_u8(&r) == 1;
+    const uint8_t flags = read_u8(&r);
+    if ((flags & ROW_HAS_STAMP) != 0) {
+        leaderless_stamp_decode(&r, &out_record->version);
+    }
+    out_record->has_deps = (flags & ROW_HAS_TOKEN) != 0;
     if (out_record->has_deps) {
         token_decode(&r, &out_record->deps);
     }
@@ -50,7 +56,9 @@ void stored_skip_head(struct reader *r)
 {
     struct token deps;
     (void)read_u32(r);
-    if (read_u8(r) == 1) {
+    const uint8_t flags = read_u8(r);
+    (void)read_bytes(r, (flags & ROW_HAS_STAMP) != 0 ? LEADERLESS_STAMP_SIZE : 0);
+    if ((flags & ROW_HAS_TOKEN) != 0) {
         token_decode(r, &deps);
     }
 }
@@ -100,7 +108,11 @@ void stored_write(struct machine *machine,
     struct writer w = writer_of(head, sizeof head);
     value_header_write(&w, &header);
     write_u32(&w, version->dot.origin);
-    write_u8(&w, record->has_deps);
+    write_u8(&w, (uint8_t)((record->has_deps ? ROW_HAS_TOKEN : 0) |
+                           (version->stamp.hlc != 0 ? ROW_HAS_STAMP : 0)));
+    if (version->stamp.hlc != 0) {
+        leaderless_stamp_encode(version, &w);
+    }
     if (record->has_deps) {
         token_encode(&record->deps, &w);
     }

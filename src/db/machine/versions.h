@@ -3,7 +3,7 @@
  *
  * A KEY row is a value header (machine/keys.h), then
  *
- *     origin u32 | has token u8 [| token of who wrote it] | value
+ *     origin u32 | flags u8 [| 2: stamp, as in a record] [| 1: token of who wrote it] | value
  *
  * A deletion is a row of type 'T'; it says of itself that it expired in 1970, so that whoever walks
  * over keys (SCAN, DBSIZE) needs to know nothing of deletions. A value that merges with others

@@ -25,6 +25,7 @@
 #include "front/resp/topology.h"
 #include "front/subcommand.h"
 #include "front/tracking/tracking.h"
+#include "node/leaderless/rounds/retry.h"
 
 /* --- Replies --- */
 
@@ -325,6 +326,15 @@ static void note_in_flight(const struct call *call, enum run run)
     resp->run = run;
 }
 
+/* Leaves a write with STAMP to the node's retries. Two levels fit into REPLICAS_ASK_MS. */
+Q_NOINLINE static void add_retry(struct slot *slot, const struct write_copy *copy)
+{
+    static const struct retry_policy POLICY = {.weakest = LEVEL_ONE, .level_ms = 800};
+    write_copy_encode(copy, &slot->node_request.request);
+    slot->node_request.retry = &POLICY;
+    slot->level = CLUSTER_LEVEL_ONE; /* WAIT must not count on more. */
+}
+
 static void submit(struct call *call, enum run run, struct resp_batch *batch)
 {
     struct resp_session *resp = call->resp;
@@ -348,6 +358,9 @@ static void submit(struct call *call, enum run run, struct resp_batch *batch)
     slot->node_request.token = resp_causal_token(resp);
     slot->level = request_level_named(call->keyspace, call->request.level);
     slot->run = run;
+    if (call->has_stamp) {
+        add_retry(slot, &call->copy);
+    }
     if (op_has(call->request.op, COMMAND_MAY_HAVE_SCRIPT)) {
         resp_publish_number(slot);
     }

@@ -116,6 +116,47 @@ static bool take_meta(struct call *call, struct bytes value)
     return resp_causal_may_have_meta(call);
 }
 
+static bool parse_stamp(struct bytes text, struct dot *out_stamp)
+{
+    const uint8_t *point = text.size > 0 ? memchr(text.data, '.', text.size) : NULL;
+    const size_t size = point != NULL ? (size_t)(point - text.data) : 0;
+    int64_t time = 0;
+    int64_t origin = 0;
+    if (point == NULL || !bytes_to_int64(bytes_of(text.data, size), &time) ||
+        !bytes_to_int64(bytes_of(point + 1, text.size - size - 1), &origin) || time <= 0 ||
+        origin <= 0 || origin > INT32_MAX) {
+        return false;
+    }
+    *out_stamp = (struct dot){(hlc_time)time, (origin_id)origin};
+    return true;
+}
+
+static bool take_stamp(struct call *call, struct bytes value)
+{
+    const enum command_id id = call->command->id;
+    const bool is_plain =
+        (id == CMD_SET && call->arg_count == 3) || (id == CMD_DEL && call->arg_count == 2);
+    if (!is_plain || call->resp->transaction.is_open || call->keyspace->keeps_siblings ||
+        call->keyspace->engine != CLUSTER_ENGINE_LEADERLESS ||
+        !request_level_is_possible(call->keyspace, true, CLUSTER_LEVEL_ONE)) {
+        resp_print_error_format(call->out, "ERR",
+                                "STAMP is for a plain SET or DEL of one key, in a leaderless "
+                                "keyspace that allows level one and keeps no siblings");
+        return false;
+    }
+    call->copy = (struct write_copy){.kind = COPY_NONE};
+    if (bytes_equal_word(value, "NEW")) {
+        call->copy.kind = COPY_QUERY;
+    } else if (parse_stamp(value, &call->copy.stamp)) {
+        call->copy.kind = COPY_ORDERED;
+    } else if (!bytes_equal_word(value, "NONE")) {
+        resp_print_error_format(call->out, "ERR", "STAMP must be NEW, NONE or a reply to NEW");
+        return false;
+    }
+    call->has_stamp = true;
+    return true;
+}
+
 /* ---- valid values: they tell trailing options of variadic commands from data ---- */
 
 /* A level below the floor counts, and is refused later. Raising the floor must not turn the options
@@ -160,7 +201,8 @@ enum option_id {
     OPTION_REQUEST_ID,
     OPTION_AFTER,
     OPTION_META,
-    OPTION_COUNT /* Also: no option. */
+    OPTION_STAMP, /* From here on, only after Q.WITH. */
+    OPTION_COUNT  /* Also: no option. */
 };
 
 static const struct option {
@@ -174,6 +216,7 @@ static const struct option {
     [OPTION_REQUEST_ID] = {"REQID", 2, take_request_id, is_valid_request_id},
     [OPTION_AFTER] = {"AFTER", 2, resp_causal_after, is_valid_token},
     [OPTION_META] = {"WITHMETA", 1, take_meta, is_valid_meta},
+    [OPTION_STAMP] = {"STAMP", 2, take_stamp, NULL},
 };
 
 /* The options of one command line. */
@@ -232,7 +275,7 @@ static bool allows_trailing(const struct resp_session *resp)
 /* A cheap test that rules out most lines. The line has two words or more. */
 static bool may_end_with_option(const struct call *call)
 {
-    for (size_t id = 0; id < OPTION_COUNT; id++) {
+    for (size_t id = 0; id < OPTION_STAMP; id++) {
         const struct bytes word = call->args[call->arg_count - options[id].width];
         if (bytes_equal_word(word, options[id].name)) {
             return true;
@@ -303,7 +346,7 @@ static struct found scan_trailing(const struct call *call, enum option_id exclud
     const size_t reserved = count_reserved(call);
     struct found found = {.own_count = call->arg_count};
     /* WITHMETA is tried first: it may also be the value of what precedes it. */
-    size_t untried = found.own_count > reserved ? OPTION_COUNT : 0;
+    size_t untried = found.own_count > reserved ? OPTION_STAMP : 0;
     while (untried > 0) {
         const enum option_id id = (enum option_id)(untried - 1);
         untried--;
@@ -312,7 +355,7 @@ static struct found scan_trailing(const struct call *call, enum option_id exclud
             found.has[id] = true;
             found.values[id] = call->args[found.own_count - 1];
             found.own_count -= options[id].width;
-            untried = OPTION_COUNT;
+            untried = OPTION_STAMP;
         }
     }
     return found;

@@ -77,6 +77,9 @@ void leaderless_feed_note(struct leaderless_replica *replica,
     if (!is_watched(replica) || (version_is_gone(before, 0) && version_is_gone(after, 0))) {
         return;
     }
+    if (after->stamp.hlc != 0 && dot_compare(before->stamp, after->stamp) == 0) {
+        return; /* Another copy of the same write. */
+    }
     struct change change = {.op = OP_SET, .is_gone = version_is_gone(after, 0), .key = news->key};
     struct cells cells = {0};
     const bool is_sound = !news->is_merged || cells_read(news->value, &cells);
@@ -90,7 +93,7 @@ void leaderless_feed_note(struct leaderless_replica *replica,
             add(replica, change);
         }
     }
-    change.version = news->version.dot;
+    change.version = news->is_merged ? news->version.dot : version_stamp(&news->version);
     change.op = news->is_merged ? op_of(&cells, change.version) : OP_SET;
     add(replica, change);
 }

@@ -31,7 +31,7 @@ static bool is_conflict(const struct leaderless_replica *replica,
     const struct dot own = stored->version.dot;
     const struct dot other = arrived->version.dot;
     return own.origin == replica->core.self && other.origin != replica->core.self &&
-           dot_compare(other, own) < 0 &&
+           dot_compare(version_stamp(&arrived->version), version_stamp(&stored->version)) < 0 &&
            !vector_covers(leaderless_replica_vector(replica), other) &&
            merging_newest_is_set_or_del(stored) && merging_newest_is_set_or_del(arrived) &&
            !(stored->has_deps && token_has(&stored->deps, replica->group, other));
@@ -63,9 +63,9 @@ void conflicts_look(const struct leaderless_replica *replica,
         .keyspace = of->keyspace,
         .wall_ms = shards->ctx->env->wall_ms(shards->ctx->env->context),
         .won_by = won->version.dot.origin,
-        .won_ms = hlc_to_ms(won->version.dot.hlc),
+        .won_ms = hlc_to_ms(version_stamp(&won->version).hlc),
         .lost_by = lost->version.dot.origin,
-        .lost_ms = hlc_to_ms(lost->version.dot.hlc),
+        .lost_ms = hlc_to_ms(version_stamp(&lost->version).hlc),
         .was_deletion = view.kind == CELLS_NOTHING,
     };
     conflict->key_size = keep(conflict->key, sizeof conflict->key, lost->key);

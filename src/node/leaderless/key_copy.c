@@ -13,7 +13,7 @@ static struct key_copy describe(const struct leaderless_shards *shards,
                                 node_id target)
 {
     const hlc_time now = shards->clock.stamps.hlc.last;
-    struct key_copy copy = {.target = target, .dot = record->version.dot};
+    struct key_copy copy = {.target = target, .dot = version_stamp(&record->version)};
     struct cells cells = {0};
     if (record->is_merged) {
         (void)cells_read(record->value, &cells); /* Decoding the record has checked them. */

@@ -84,7 +84,8 @@ static struct cells merge(struct leaderless_replica *replica,
 {
     struct buf *out = &replica->shards->merging->merged;
     struct writer w = writer_into(out, CELLS_HEAD_MAX + held->bytes.size + news->bytes.size);
-    cells_merge(held, news, leaderless_replica_vector(replica), settled_time(replica), &w);
+    cells_merge(held, news, leaderless_replica_vector(replica),
+                leaderless_purge_time(replica->shards, settled_time(replica)), &w);
     return read_sound(written(out, &w));
 }
 
@@ -289,6 +290,41 @@ static bool foresee(struct leaderless_replica *replica, struct bytes key, struct
     return true;
 }
 
+bool merging_foresee_version(struct leaderless_replica *replica,
+                             struct bytes key,
+                             struct version *out_version)
+{
+    struct stored_version stored;
+    const int err = stored_read(&replica->machine, key, &stored);
+    if (err != Q_OK) {
+        node_judge_read(replica->ctx, err);
+        return false;
+    }
+    struct version newest = stored.record.version;
+    bool is_merged = stored.record.is_merged;
+    stored_release(&replica->machine, &stored);
+    struct leaderless_record record;
+    raft_index at = replica->machine.meta.applied_index;
+    while (!is_merged && leaderless_log_next_record(replica, key, &at, &record)) {
+        is_merged = record.is_merged;
+        if (version_replaces(&newest, &record.version, leaderless_replica_vector(replica))) {
+            newest = record.version;
+        }
+    }
+    if (is_merged) {
+        struct cells held;
+        if (!foresee(replica, key, &held)) {
+            return false;
+        }
+        newest = cells_text_version(&held);
+        newest.dot.hlc += newest.dot.hlc == 0; /* Without a SET or DEL, it exists all the same. */
+        newest.had_value = true;               /* Cells do not record it. */
+        cells_describe(&held, &newest);
+    }
+    *out_version = newest;
+    return true;
+}
+
 bool merging_is_news(struct leaderless_replica *replica, const struct leaderless_record *record)
 {
     struct cells held;
@@ -297,7 +333,8 @@ bool merging_is_news(struct leaderless_replica *replica, const struct leaderless
         return false;
     }
     if (!record->is_merged) {
-        return dot_compare(record->version.dot, cells_text_dot(&held)) > 0;
+        const struct version text = cells_text_version(&held);
+        return version_compare(&record->version, &text) > 0;
     }
     const struct cells news = read_sound(record->value);
     return !vector_dominates(&held.seen, &news.seen);
@@ -430,11 +467,12 @@ static void restore_string(const struct round *round,
                            struct dot dot,
                            struct writer *w)
 {
-    const struct cell cell = {.kind = keeps_siblings(round) ? CELL_SIBLING : CELL_TEXT,
-                              .dot = dot,
-                              .born = {.hlc = (hlc_time)round->request->request.b},
-                              .expires = round->expires,
-                              .text = round->value};
+    const struct cell cell = {
+        .kind = keeps_siblings(round) ? CELL_SIBLING : CELL_TEXT,
+        .dot = dot,
+        .born = {.hlc = keeps_siblings(round) ? (hlc_time)round->request->request.b : 0},
+        .expires = round->expires,
+        .text = round->value};
     (void)cells_change(held, dot, &(struct cells_change){0}, w); /* Begins the delta. */
     cells_write(w, &cell);
 }

@@ -4,8 +4,10 @@
 
 #include "base/check.h"
 #include "core/leaderless/median_clock.h"
+#include "node/context/context.h"
 #include "node/leaderless/repair/stranded.h"
 #include "node/leaderless/rounds/replica_choice.h"
+#include "node/leaderless/rounds/write_copy.h"
 #include "node/leaderless/shards.h"
 #include "node/leaderless/time_lead.h"
 
@@ -81,6 +83,28 @@ struct leaderless_shards {
     group_id last_filled;                /* The successor that was last read a page of this node. */
     struct conflicts *conflicts;         /* Owned; NULL = there was none. */
 };
+
+/* How long after its stamp a copy of a write may be logged (rounds/write_copy.h); 0 = never.
+ * `rebuilds_map` marks the clusters of the leaderless profiles, and is equal on all their nodes. */
+static inline uint64_t leaderless_copy_window_ms(const struct leaderless_shards *shards)
+{
+    return shards->ctx->options.rebuilds_map ? WRITE_COPY_WINDOW_MS : 0;
+}
+
+/* Tombstones up to this time may be purged: every copy with an earlier stamp is `stable`. */
+static inline hlc_time leaderless_purge_time(const struct leaderless_shards *shards,
+                                             hlc_time stable)
+{
+    const hlc_time window = leaderless_copy_window_ms(shards) << HLC_COUNTER_BITS;
+    return stable > window ? stable - window : 0;
+}
+
+/* The stable time in ms at which the replica can next purge a key; 0 = it has none to purge. */
+static inline uint64_t leaderless_purge_due_ms(const struct leaderless_replica *replica)
+{
+    const uint64_t from_ms = replica->machine.meta.expiring_from_ms;
+    return from_ms != 0 ? from_ms + leaderless_copy_window_ms(replica->shards) : 0;
+}
 
 /* Durable entries wait for the engine to finish a flush. */
 static inline bool leaderless_shards_are_stalled(const struct leaderless_shards *shards)

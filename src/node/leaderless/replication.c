@@ -370,13 +370,14 @@ void leaderless_shards_report(struct leaderless_shards *shards)
         report.low = low < report.low ? low : report.low;
         const int err = transfer_has_pending_pages(replica)
                             ? Q_OK
-                            : stored_purge(&replica->machine, shards->stable.time, PURGE_MAX,
-                                           leaderless_feed_note_purged, replica);
+                            : stored_purge(&replica->machine,
+                                           leaderless_purge_time(shards, shards->stable.time),
+                                           PURGE_MAX, leaderless_feed_note_purged, replica);
         if (err != Q_OK) {
             node_fail_storage(shards->ctx, err, "forgetting deleted keys in db/ failed");
             return;
         }
-        const uint64_t due_ms = replica->machine.meta.expiring_from_ms;
+        const uint64_t due_ms = leaderless_purge_due_ms(replica);
         if (due_ms != 0 && (shards->clean_at_ms == 0 || due_ms < shards->clean_at_ms)) {
             shards->clean_at_ms = due_ms;
         }

@@ -320,7 +320,7 @@ static void add_origins(struct leaderless_replica *replica)
 static void note_what_is_left(const struct leaderless_replica *replica)
 {
     struct leaderless_shards *shards = replica->shards;
-    const uint64_t due_ms = replica->machine.meta.expiring_from_ms;
+    const uint64_t due_ms = leaderless_purge_due_ms(replica);
     if (due_ms != 0 && (shards->clean_at_ms == 0 || due_ms < shards->clean_at_ms)) {
         shards->clean_at_ms = due_ms;
     }

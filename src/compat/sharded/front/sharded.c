@@ -24,7 +24,8 @@
 #define NOT_TEXT       "Value is not UTF-8 text: it was written through another interface"
 
 /* Clients expect to be told that a replica is behind, early enough to ask again. */
-static const struct retry_policy RETRY = {.replica_ms = 600, .reports_lag = true};
+static const struct retry_policy RETRY = {
+    .replica_ms = 600, .deletes_only_existing = true, .reports_lag = true};
 
 void sharded_describe(size_t node_count, size_t shard_count, struct own_keyspace *out_own)
 {

@@ -33,8 +33,8 @@ static void describe_replica(const struct leaderless_replica *replica,
                  : version->is_tombstone ? "deleted"
                                          : cells_kind_name(view.kind);
     out->size = record->value.size;
-    out->time = version->dot.hlc;
-    out->origin = version->dot.origin;
+    out->time = version_stamp(version).hlc;
+    out->origin = version_stamp(version).origin;
     out->expires_ms =
         leaderless_time_to_real(hlc_to_ms(version->expires), replica->shards->clock.lead_ms);
     const struct vector *applied = &replica->core.applied;

@@ -6,23 +6,22 @@
 #include "db/reply.h"
 #include "node/context/context.h"
 #include "node/context/facts.h"
+#include "node/leaderless/clock_driver.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/rounds/round_parts.h"
-#include "node/links/peer_health.h"
-#include "node/links/peers.h"
 #include "node/raft/groups.h"
 #include "node/router/request_body.h"
 #include "node/router/requests.h"
 
-/* Between two checks on a write in doubt. */
-#define POLL_MS 20
+/* Between two reads for a write that still waits for its disk. */
+#define CONFIRM_POLL_MS 20
 
 enum phase {
-    PHASE_READING,    /* The caller's read, or the probe of a write. */
-    PHASE_WRITING,    /* One replica has been sent the write. */
-    PHASE_CONFIRMING, /* That replica has stamped it. */
-    PHASE_LOST,       /* That replica's reply will not come. */
-    PHASE_SURVEYING,  /* That replica has exited, and the others are asked for the key. */
+    PHASE_READING,  /* The caller's read. */
+    PHASE_FINDING,  /* A read of the key, before a write. */
+    PHASE_QUERYING, /* For the write's stamp. */
+    PHASE_WRITING,
+    PHASE_CONFIRMING, /* Before cluster version 5: a read spreads the logged write. */
     PHASE_DONE
 };
 
@@ -31,6 +30,8 @@ struct attempt {
     struct list link; /* In retry->open, and then in retry->answered. */
     struct retry_state *retry;
     node_id replica; /* NODE_NONE = the router chooses. */
+    enum level level;
+    struct write_copy copy;
     struct buf reply;
     struct token token; /* A forwarded reply names its version only if the request had a token. */
     struct node_request request;
@@ -48,14 +49,12 @@ struct retry_state {
     struct list answered;
     bool is_advancing; /* On the stack, where an immediate reply is handled. */
     struct replica_set refusers;
-    struct buf reply; /* The result, or else the last refusal. */
-
-    /* The replica that was sent the write, and its state of the key at the probe. */
-    node_id writer;
-    uint64_t writer_incarnation;
-    struct dot probed_version;
-    bool key_existed;
-    struct dot stamp; /* Of the write; hlc 0 = unknown. */
+    struct buf reply;  /* The result, or else the last refusal. */
+    node_id preferred; /* Has just answered, and gets the next attempt; NODE_NONE = none. */
+    bool uses_copies;
+    bool key_existed; /* At the read before the write. */
+    enum copy_kind callers_kind;
+    struct write_copy copy; /* The stamp, and the kind of a copy that has no other beside it. */
 };
 
 static uint64_t now_ms(const struct retry_state *retry)
@@ -88,14 +87,32 @@ static enum level weaker(enum level level)
     return level == LEVEL_ALL ? LEVEL_QUORUM : LEVEL_ONE;
 }
 
-/* Returns false at the weakest level. */
-static bool weaken(struct retry_state *retry)
+static uint32_t level_ms_of(const struct retry_policy *policy)
 {
-    if (!may_weaken(retry->whole->retry, retry->level)) {
+    return policy->level_ms > 0 ? policy->level_ms : RETRY_LEVEL_MS;
+}
+
+/* Goes below the level that has `failed`. Returns false if that is the weakest. */
+static bool weaken(struct retry_state *retry, enum level failed)
+{
+    if (!may_weaken(retry->whole->retry, failed)) {
         return false;
     }
-    retry->level = weaker(retry->level);
+    retry->level = weaker(failed) < retry->level ? weaker(failed) : retry->level;
     return true;
+}
+
+static bool needs_value(const struct retry_state *retry)
+{
+    return retry->whole->request.op == OP_DEL && retry->whole->retry->deletes_only_existing;
+}
+
+/* Whether an attempt, other than one whose reply is being handled, may have logged the write. */
+static bool may_be_written(const struct retry_state *retry)
+{
+    return retry->whole->maybe_executed ||
+           (retry->phase == PHASE_WRITING &&
+            !(list_is_empty(&retry->open) && list_is_empty(&retry->answered)));
 }
 
 /* ---- attempts ---- */
@@ -152,11 +169,13 @@ static void send_attempt(struct retry_state *retry,
 {
     const struct retry_policy *policy = retry->whole->retry;
     const bool has_fallback = may_weaken(policy, request.level);
-    const uint32_t limit_ms = has_fallback ? RETRY_LEVEL_MS : policy->replica_ms;
+    const uint32_t limit_ms = has_fallback ? level_ms_of(policy) : policy->replica_ms;
     const uint64_t left_ms = max_u64(retry->deadline_ms, now_ms(retry) + 1) - now_ms(retry);
     struct attempt *attempt = heap_alloc(sizeof *attempt);
     attempt->retry = retry;
     attempt->replica = replica;
+    attempt->level = request.level;
+    attempt->copy = write_copy_of(&request);
     struct node_request *part = &attempt->request;
     part->request = request;
     part->timeout_ms = (uint32_t)(limit_ms > 0 ? min_u64(limit_ms, left_ms) : left_ms);
@@ -174,13 +193,6 @@ static void send_attempt(struct retry_state *retry,
     }
 }
 
-static void send_request(struct retry_state *retry, node_id replica)
-{
-    struct request request = retry->whole->request;
-    request.level = retry->level;
-    send_attempt(retry, replica, request, retry->whole->token);
-}
-
 static struct request read_of_key(const struct retry_state *retry, enum op op, enum level level)
 {
     const struct request *write = &retry->whole->request;
@@ -188,15 +200,51 @@ static struct request read_of_key(const struct retry_state *retry, enum op op, e
         .op = op, .level = level, .keyspace = write->keyspace, .args = write->args, .arg_count = 1};
 }
 
+static struct write_copy next_copy(const struct retry_state *retry)
+{
+    struct write_copy copy = retry->copy;
+    if (!may_be_written(retry)) {
+        copy.needs_value = needs_value(retry);
+    } else if (copy.kind == COPY_PROPOSED) {
+        copy.kind = COPY_REPEATED;
+    }
+    return copy;
+}
+
+/* Sends the request of the current phase. */
+static void send_request(struct retry_state *retry, node_id replica)
+{
+    struct request request = retry->whole->request;
+    struct token *token = retry->whole->token;
+    const struct bytes without_value[] = {request.args[0], bytes_of_text("")};
+    request.level = retry->level;
+    if (retry->phase == PHASE_FINDING) {
+        request = read_of_key(retry, OP_EXISTS, needs_value(retry) ? retry->level : LEVEL_ONE);
+        token = needs_value(retry) ? token : NULL;
+    } else if (retry->phase == PHASE_CONFIRMING) {
+        request = read_of_key(retry, OP_GET, retry->level);
+        token = NULL;
+    } else if (retry->phase == PHASE_QUERYING) {
+        request.level = retry->level == LEVEL_ALL ? LEVEL_QUORUM : retry->level;
+        request.args = without_value;
+        write_copy_encode(&(struct write_copy){.kind = COPY_QUERY}, &request);
+    } else if (retry->phase == PHASE_WRITING && retry->uses_copies) {
+        const struct write_copy copy = next_copy(retry);
+        write_copy_encode(&copy, &request);
+    }
+    send_attempt(retry, replica, request, token);
+}
+
 /* ---- phases ---- */
 
 /* Abandons the attempts of the previous phase. */
-static void enter(struct retry_state *retry, enum phase phase, uint32_t delay_ms)
+static void enter(struct retry_state *retry, enum phase phase)
 {
+    retry->whole->maybe_executed = may_be_written(retry);
     free_attempts(&retry->open);
     free_attempts(&retry->answered);
     retry->phase = phase;
-    retry->due_ms = min_u64(now_ms(retry) + delay_ms, retry->deadline_ms);
+    retry->due_ms = now_ms(retry);
 }
 
 static void keep_reply(struct retry_state *retry, struct attempt *attempt)
@@ -210,15 +258,56 @@ static void keep_reply(struct retry_state *retry, struct attempt *attempt)
 
 static void give_up(struct retry_state *retry)
 {
-    const bool is_unsent = retry->phase == PHASE_READING ||
-                           (retry->phase == PHASE_WRITING && list_is_empty(&retry->open));
-    retry->whole->maybe_executed = retry->whole->maybe_executed || !is_unsent;
     if (buf_size(&retry->reply) == 0) {
         reply_error(&retry->reply, "NOREPLICAS",
                     "too few replicas have answered in time; nothing was done");
     }
-    retry->whole->refused = is_unsent;
-    enter(retry, PHASE_DONE, 0);
+    retry->whole->refused = true; /* `finish` corrects both if a write is in doubt. */
+    enter(retry, PHASE_DONE);
+}
+
+static bool coordinates(const struct retry_state *retry)
+{
+    const struct leaderless_replica *own =
+        groups_leaderless(retry->shards->groups, group_of(retry));
+    return own != NULL && leaderless_replica_may_serve(own);
+}
+
+/* Proposes a stamp, or else begins to ask for one. */
+static void choose_stamp(struct retry_state *retry)
+{
+    struct leaderless_shards *shards = retry->shards;
+    const struct token *token = retry->whole->token;
+    const bool needs_quorum =
+        retry->level >= LEVEL_QUORUM && !may_weaken(retry->whole->retry, LEVEL_QUORUM);
+    retry->copy = (struct write_copy){.kind = COPY_PROPOSED, .stamp.origin = shards->ctx->self};
+    const bool proposes = (!needs_quorum || coordinates(retry)) &&
+                          leaderless_clock_is_set(shards) &&
+                          leaderless_clock_stamp(shards, token != NULL ? token_newest(token) : 0,
+                                                 &retry->copy.stamp.hlc);
+    enter(retry, proposes ? PHASE_WRITING : PHASE_QUERYING);
+}
+
+static void begin_write(struct retry_state *retry)
+{
+    retry->uses_copies = node_has_version(retry->shards->ctx, CLUSTER_VERSION_5) &&
+                         leaderless_copy_window_ms(retry->shards) > 0;
+    retry->copy = write_copy_of(&retry->whole->request);
+    retry->callers_kind = retry->copy.kind;
+    if (retry->callers_kind != COPY_NONE && retry->uses_copies) {
+        enter(retry, retry->callers_kind == COPY_QUERY ? PHASE_QUERYING : PHASE_WRITING);
+    } else if (retry->callers_kind == COPY_QUERY) {
+        reply_nil(&retry->reply);
+        enter(retry, PHASE_DONE);
+    } else if (retry->callers_kind != COPY_NONE) {
+        reply_error(&retry->reply, "TRYAGAIN",
+                    "a stamp needs --rebuild-map and quorate upgrade finalize; nothing was done");
+        give_up(retry);
+    } else if (!retry->uses_copies || needs_value(retry)) {
+        enter(retry, PHASE_FINDING);
+    } else {
+        choose_stamp(retry);
+    }
 }
 
 /* A connected replica that has neither refused nor been asked. NODE_NONE if there is none, or if
@@ -226,8 +315,7 @@ static void give_up(struct retry_state *retry)
 static node_id next_replica(const struct retry_state *retry)
 {
     const group_id group = group_of(retry);
-    const struct leaderless_replica *own = groups_leaderless(retry->shards->groups, group);
-    if (group == CLUSTER_GROUP_ROOT || (own != NULL && leaderless_replica_may_serve(own))) {
+    if (group == CLUSTER_GROUP_ROOT || coordinates(retry)) {
         return NODE_NONE;
     }
     struct replica_set excluded = retry->refusers;
@@ -237,157 +325,174 @@ static node_id next_replica(const struct retry_state *retry)
     return leaderless_choose_other_replica(retry->shards, group, &excluded, RETRY_HEDGE_MS);
 }
 
-static void ask_next_replica(struct retry_state *retry)
+/* The deadline needs no timer while attempts are open, because they end by then. */
+static void take_step(struct retry_state *retry)
 {
-    const node_id replica = next_replica(retry);
-    retry->due_ms = now_ms(retry) + RETRY_HEDGE_MS;
-    if (replica == NODE_NONE && !list_is_empty(&retry->open)) {
+    const bool is_waiting = !list_is_empty(&retry->open);
+    const bool hedges = retry->uses_copies || retry->phase < PHASE_WRITING;
+    const node_id replica = retry->preferred != NODE_NONE ? retry->preferred : next_replica(retry);
+    retry->preferred = NODE_NONE;
+    retry->due_ms = hedges ? now_ms(retry) + RETRY_HEDGE_MS : UINT64_MAX;
+    if (now_ms(retry) >= retry->deadline_ms ||
+        (replica == NODE_NONE && !is_waiting && retry->refusers.count > 0)) {
+        give_up(retry);
         return;
     }
-    if (replica == NODE_NONE && retry->refusers.count > 0) {
-        give_up(retry);
-    } else if (is_write(retry)) {
-        send_attempt(retry, replica, read_of_key(retry, OP_EXISTS, LEVEL_ONE), NULL);
-    } else {
-        send_request(retry, replica);
+    if (replica == NODE_NONE && is_waiting) {
+        if (retry->phase == PHASE_WRITING) {
+            retry->refusers.count = 0; /* Only a result ends the doubt, so they are asked again. */
+        }
+        return;
     }
+    if (is_waiting && is_write(retry)) {
+        (void)weaken(retry, LEVEL_ALL); /* A silent replica has had its time already. */
+    }
+    send_request(retry, replica);
 }
 
-static bool is_final(const struct retry_state *retry, struct bytes reply)
+/* ---- replies ---- */
+
+static void try_elsewhere(struct retry_state *retry, const struct attempt *attempt)
 {
-    const enum reply_outcome outcome = reply_outcome_of(reply);
-    if (outcome == REPLY_OUTCOME_TRY_AGAIN || reply_is_error(reply, "CAUSAL")) {
-        return retry->whole->retry->reports_lag;
-    }
-    return outcome == REPLY_OUTCOME_DONE || outcome == REPLY_OUTCOME_FAILED;
+    replica_set_add(&retry->refusers, attempt->replica);
+    replica_set_add(&retry->refusers, last_replica_of(attempt));
+    retry->due_ms = now_ms(retry);
 }
 
-/* Handles a result or a refusal. */
-static void take_definite_reply(struct retry_state *retry, struct attempt *attempt)
+static void try_again_there(struct retry_state *retry, const struct attempt *attempt)
 {
-    const bool is_probe = is_write(retry) && retry->phase == PHASE_READING;
+    retry->preferred = attempt->request.forwarded_to;
+    retry->due_ms = now_ms(retry);
+}
+
+static void end_with(struct retry_state *retry, struct attempt *attempt)
+{
     keep_reply(retry, attempt);
-    if (is_final(retry, buf_bytes(&retry->reply))) {
-        retry->whole->refused = attempt->request.refused;
-        enter(retry, PHASE_DONE, 0);
-    } else if (!is_probe && weaken(retry)) {
-        enter(retry, PHASE_READING, 0);
-    } else {
-        replica_set_add(&retry->refusers, attempt->replica);
-        replica_set_add(&retry->refusers, last_replica_of(attempt));
-        retry->phase = PHASE_READING;
-        retry->due_ms = now_ms(retry);
-    }
+    retry->whole->refused = attempt->request.refused;
+    enter(retry, PHASE_DONE);
 }
 
-static void take_probe(struct retry_state *retry, const struct attempt *probe)
+/* Ends a write that is done, but whose attempt has no fitting reply. */
+static void end_as_written(struct retry_state *retry, struct attempt *attempt)
 {
-    const struct peer *peer = links_peer(retry->shards->links, probe->request.forwarded_to);
-    retry->writer = probe->request.forwarded_to;
-    retry->writer_incarnation = peer != NULL ? peer->incarnation : 0;
-    retry->probed_version = probe->request.version;
-    retry->key_existed = item_of(probe).integer > 0;
-    if (retry->level == LEVEL_ALL && !list_is_empty(&retry->open)) {
-        (void)weaken(retry); /* A silent replica has had its time already. */
-    }
-    enter(retry, PHASE_WRITING, 0);
-}
-
-/* ---- a write in doubt ---- */
-
-static void take_doubt(struct retry_state *retry, const struct attempt *write)
-{
-    retry->stamp = write->request.version;
-    /* Replicas before release 0.5.0 send this error without the timestamp. */
-    const bool is_stamped =
-        bytes_starts_with(item_of(write).bytes, "OUTCOMEUNKNOWN " ROUND_UNCONFIRMED_TEXT);
-    const bool is_rerouted = write->request.forwarded_to != retry->writer;
-    if (is_stamped) {
-        (void)weaken(retry); /* At the weakest level, the remaining time may still suffice. */
-        enter(retry, PHASE_CONFIRMING, 0);
-    } else {
-        /* After this delay, every clock is past any timestamp that the writer has logged. */
-        enter(retry, PHASE_LOST, ORIGIN_CLOCK_DRIFT_MS);
-    }
-    if (retry->stamp.hlc == 0 && (is_rerouted || retry->writer == NODE_NONE)) {
-        give_up(retry);
-    }
-}
-
-/* Whether the read has found the write, or a version that is known to replace it. */
-static bool shows_write(const struct retry_state *retry, const struct attempt *read)
-{
-    const struct dot found = read->request.version;
-    if (retry->stamp.hlc != 0) {
-        return dot_compare(found, retry->stamp) >= 0;
-    }
-    const struct request *write = &retry->whole->request;
-    const struct reply_item item = item_of(read);
-    return found.origin == retry->writer && dot_compare(found, retry->probed_version) > 0 &&
-           (write->op == OP_DEL
-                ? item.kind == REPLY_NIL
-                : item.kind == REPLY_BULK && bytes_equal(item.bytes, write->args[1]));
-}
-
-static void take_confirmation(struct retry_state *retry, const struct attempt *read)
-{
-    const bool has_failed = item_of(read).kind == REPLY_ERROR;
-    if (has_failed || !shows_write(retry, read)) {
-        enter(retry, PHASE_CONFIRMING, has_failed && weaken(retry) ? 0 : POLL_MS);
-        return;
-    }
-    struct node_request *whole = retry->whole;
+    end_with(retry, attempt);
     buf_clear(&retry->reply);
-    if (whole->request.op == OP_DEL || (whole->request.flags & REQUEST_SAY_REPLACED) != 0) {
-        /* A value may have arrived since the probe, so a DEL must not claim that it did nothing. */
-        reply_integer(&retry->reply, retry->key_existed || whole->request.op == OP_DEL);
+    if (retry->whole->request.op == OP_DEL) {
+        reply_integer(&retry->reply, retry->key_existed);
     } else {
         reply_status(&retry->reply, "OK");
     }
-    whole->version = retry->stamp.hlc != 0 ? retry->stamp : read->request.version;
-    enter(retry, PHASE_DONE, 0);
 }
 
-/* Once the writer's process is gone, asks every running replica for its copy of the key. */
-static void survey_after_exit(struct retry_state *retry)
+static void take_refusal(struct retry_state *retry, struct attempt *attempt)
 {
-    const struct links *links = retry->shards->links;
-    const struct peer *writer = links_peer(links, retry->writer);
-    const group_id group = group_of(retry);
-    enter(retry, PHASE_LOST, POLL_MS);
-    if (writer == NULL || group == CLUSTER_GROUP_ROOT ||
-        (!peer_is_stopped(writer) && writer->incarnation == retry->writer_incarnation)) {
+    const struct bytes reply = buf_bytes(&attempt->reply);
+    const enum reply_outcome outcome = reply_outcome_of(reply);
+    const bool lags = outcome == REPLY_OUTCOME_TRY_AGAIN || reply_is_error(reply, "CAUSAL");
+    const bool is_final = lags ? retry->whole->retry->reports_lag : outcome == REPLY_OUTCOME_FAILED;
+    if (is_final && !may_be_written(retry)) {
+        end_with(retry, attempt);
         return;
     }
-    const struct holders holders = leaderless_holders(retry->shards, group);
-    for (size_t i = 0; i < holders.count; i++) {
-        const struct peer *peer = links_peer(links, holders.members[i].node);
-        if (holders.members[i].is_now && (peer == NULL || !peer_is_stopped(peer))) {
-            retry->phase = PHASE_SURVEYING;
-            retry->due_ms = UINT64_MAX;
-            send_attempt(retry, holders.members[i].node, read_of_key(retry, OP_GET, LEVEL_ONE),
-                         NULL);
-        }
+    keep_reply(retry, attempt);
+    if (!weaken(retry, attempt->level)) {
+        try_elsewhere(retry, attempt);
+    } else if (retry->phase == PHASE_WRITING) {
+        try_again_there(retry, attempt);
+    } else {
+        enter(retry, retry->phase);
+    }
+    if (retry->phase == PHASE_WRITING && !retry->uses_copies) {
+        enter(retry, PHASE_FINDING);
     }
 }
 
-static void take_survey(struct retry_state *retry, const struct attempt *read)
+static void take_doubt(struct retry_state *retry, const struct attempt *attempt)
 {
-    if (item_of(read).kind == REPLY_ERROR || read->request.forwarded_to != read->replica) {
-        enter(retry, PHASE_LOST, POLL_MS);
-    } else if (shows_write(retry, read)) {
-        retry->stamp = read->request.version;
-        retry->writer = read->replica;
-        enter(retry, PHASE_CONFIRMING, 0);
-    } else if (dot_compare(read->request.version, retry->probed_version) > 0) {
-        give_up(retry); /* That version may have replaced the write. */
-    } else if (list_is_empty(&retry->open) && list_is_empty(&retry->answered)) {
-        retry->whole->maybe_executed = true; /* The writer's log may hold a copy. */
-        enter(retry, PHASE_READING, 0);
+    const bool is_logged =
+        bytes_starts_with(item_of(attempt).bytes, "OUTCOMEUNKNOWN " ROUND_UNCONFIRMED_TEXT);
+    retry->whole->maybe_executed |= retry->phase == PHASE_WRITING;
+    const bool has_weaker = is_logged && weaken(retry, attempt->level);
+    if (retry->uses_copies && is_logged) {
+        try_again_there(retry, attempt);
+    } else if (retry->uses_copies) {
+        try_elsewhere(retry, attempt);
+    } else if (has_weaker) {
+        retry->copy.stamp = attempt->request.version;
+        try_again_there(retry, attempt);
+        enter(retry, PHASE_CONFIRMING);
+    } else {
+        give_up(retry);
     }
 }
 
-/* ---- the state machine ---- */
+static void take_key(struct retry_state *retry, struct attempt *read)
+{
+    retry->key_existed = item_of(read).integer > 0;
+    try_again_there(retry, read);
+    if (needs_value(retry) && !retry->key_existed) {
+        end_with(retry, read);
+    } else if (retry->uses_copies) {
+        choose_stamp(retry);
+    } else {
+        enter(retry, PHASE_WRITING);
+    }
+}
+
+/* The replica has written nothing, and offers a stamp. */
+static void take_stamp(struct retry_state *retry, struct attempt *attempt)
+{
+    if (retry->callers_kind == COPY_QUERY) {
+        end_with(retry, attempt);
+    } else if (retry->callers_kind == COPY_NONE && !may_be_written(retry)) {
+        retry->copy = (struct write_copy){.kind = COPY_ORDERED, .stamp = attempt->request.version};
+        try_again_there(retry, attempt);
+        enter(retry, PHASE_WRITING);
+    } else if (attempt->copy.kind == COPY_PROPOSED) {
+        try_again_there(retry, attempt);
+    } else {
+        buf_clear(&retry->reply);
+        reply_error(&retry->reply, "TRYAGAIN",
+                    "the stamp is too old, or in the future; nothing was done");
+        try_elsewhere(retry, attempt);
+    }
+}
+
+static void take_result(struct retry_state *retry, struct attempt *attempt)
+{
+    if (needs_value(retry) && !attempt->copy.needs_value) {
+        end_as_written(retry, attempt);
+    } else if (needs_value(retry) && item_of(attempt).integer == 0 && may_be_written(retry)) {
+        try_again_there(retry, attempt);
+    } else {
+        end_with(retry, attempt);
+    }
+}
+
+/* Replicas before release 0.5.0 do not name the write's version, so its value must show it. */
+static bool shows_write(const struct retry_state *retry, const struct attempt *read)
+{
+    const struct request *write = &retry->whole->request;
+    const struct reply_item item = item_of(read);
+    if (retry->copy.stamp.hlc != 0) {
+        return item.kind != REPLY_ERROR &&
+               dot_compare(read->request.version, retry->copy.stamp) >= 0;
+    }
+    return write->op == OP_DEL ? item.kind == REPLY_NIL
+                               : item.kind == REPLY_BULK && bytes_equal(item.bytes, write->args[1]);
+}
+
+static void take_confirmation(struct retry_state *retry, struct attempt *read)
+{
+    if (shows_write(retry, read)) {
+        end_as_written(retry, read);
+        return;
+    }
+    try_again_there(retry, read);
+    if (item_of(read).kind != REPLY_ERROR || !weaken(retry, read->level)) {
+        retry->due_ms = min_u64(now_ms(retry) + CONFIRM_POLL_MS, retry->deadline_ms);
+    }
+}
 
 static void take_reply(struct retry_state *retry, struct attempt *attempt)
 {
@@ -395,42 +500,25 @@ static void take_reply(struct retry_state *retry, struct attempt *attempt)
     request_times_add(&retry->whole->times, &attempt->request.times);
     if (retry->phase == PHASE_CONFIRMING) {
         take_confirmation(retry, attempt);
-    } else if (retry->phase == PHASE_SURVEYING) {
-        take_survey(retry, attempt);
-    } else if (retry->phase == PHASE_WRITING && outcome == REPLY_OUTCOME_IN_DOUBT) {
+    } else if (outcome == REPLY_OUTCOME_IN_DOUBT) {
         take_doubt(retry, attempt);
-    } else if (retry->phase == PHASE_READING && is_write(retry) && outcome == REPLY_OUTCOME_DONE) {
-        take_probe(retry, attempt);
+    } else if (outcome != REPLY_OUTCOME_DONE) {
+        take_refusal(retry, attempt);
+    } else if (retry->phase == PHASE_FINDING) {
+        take_key(retry, attempt);
+    } else if (is_write(retry) && item_of(attempt).kind == REPLY_BULK) {
+        take_stamp(retry, attempt);
     } else {
-        take_definite_reply(retry, attempt);
+        take_result(retry, attempt);
     }
 }
 
-/* The deadline needs no timer while attempts are open, because they end by then. */
-static void take_step(struct retry_state *retry)
-{
-    retry->due_ms = UINT64_MAX;
-    if (now_ms(retry) >= retry->deadline_ms) {
-        give_up(retry);
-        return;
-    }
-    switch (retry->phase) {
-    case PHASE_READING: ask_next_replica(retry); return;
-    case PHASE_WRITING: send_request(retry, retry->writer); return;
-    case PHASE_CONFIRMING:
-        send_attempt(retry, retry->writer, read_of_key(retry, OP_GET, retry->level),
-                     retry->whole->token);
-        return;
-    case PHASE_LOST: survey_after_exit(retry); return;
-    case PHASE_SURVEYING:
-    case PHASE_DONE: return;
-    }
-}
+/* ---- the state machine ---- */
 
 static void retry_free(void *parts, struct node_request *whole)
 {
     struct retry_state *retry = parts;
-    enter(retry, PHASE_DONE, 0);
+    enter(retry, PHASE_DONE);
     request_body_release(whole);
     list_remove(&retry->link);
     buf_deinit(&retry->reply);
@@ -487,7 +575,7 @@ static uint32_t timeout_of(const struct node_context *ctx, const struct node_req
     uint32_t timeout_ms = ctx->options.request_timeout_ms;
     for (enum level level = request->request.level; may_weaken(request->retry, level);
          level = weaker(level)) {
-        timeout_ms += RETRY_LEVEL_MS;
+        timeout_ms += level_ms_of(request->retry);
     }
     return timeout_ms;
 }
@@ -512,6 +600,9 @@ void retry_submit(struct leaderless_shards *shards, struct node_request *request
     request->refused = false;
     request_body_take(request);
     request_scatter(request, retry, retry_free);
+    if (is_write(retry)) {
+        begin_write(retry);
+    }
     advance(retry);
 }
 

@@ -8,6 +8,7 @@
 #include "core/leaderless/write_round.h"
 #include "node/context/context.h"
 #include "node/leaderless/rounds/rounds.h"
+#include "node/leaderless/rounds/write_copy.h"
 #include "node/leaderless/write_ops.h"
 
 /* Begins the error for a write that has its timestamp. Other nodes recognise it by this text. */
@@ -38,6 +39,8 @@ struct round {
     bool has_replaced; /* Writes: the key had a value. */
     int64_t answer;    /* Of what adds to a value that merges. */
     uint64_t sealed;   /* replica->life.sealed, when the replica has gone. */
+    struct write_copy copy;
+    bool is_superseded; /* Copies: the replica has this write or a newer one already. */
     struct token token;
     struct bytes key;   /* Borrowed from the request's payload, as ... */
     struct bytes value; /* ... of a SET, or the member asked for. */
@@ -64,6 +67,12 @@ bool round_go_on_writing(struct round *round);
 bool round_go_on_reading(struct round *round);
 /* Answers a write that has been made. */
 void round_end_write(struct round *round);
+
+/* round_copy.c: the time of the copy's stamp, which its dot must exceed; 0 = none, or too far
+ * ahead. */
+hlc_time round_copy_time(const struct round *round);
+/* Whether to log the copy with a dot at `time`. Otherwise the round is answered, and gone. */
+bool round_admit_copy(struct round *round, struct leaderless_replica *replica, hlc_time time);
 
 /* round_scan.c: the same of a SCAN, whose read has found the replicas to ask. */
 bool round_go_on_scanning(struct round *round, struct leaderless_replica *replica);

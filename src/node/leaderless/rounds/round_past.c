@@ -106,7 +106,9 @@ enum past_outcome round_learn_past(struct round *round,
                                    const struct holders *holders)
 {
     const uint64_t now_ms = round->shards->ctx->now_ms;
-    if (round->past_stage == PAST_KNOWN) {
+    /* The round that gave out the stamp has asked a quorum already. */
+    const bool is_ordered = round->copy.kind == COPY_ORDERED && round->level >= LEADERLESS_QUORUM;
+    if (round->past_stage == PAST_KNOWN || is_ordered) {
         return PAST_DONE;
     }
     const bool is_first = round->past_stage == PAST_UNASKED;

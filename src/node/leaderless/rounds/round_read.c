@@ -153,7 +153,7 @@ static void learn(struct round *round, const struct leaderless_record *record)
  * write, so where several origins have a share in it, a hash of the value stands for the origin. */
 static struct dot version_of(const struct leaderless_record *record, hlc_time now)
 {
-    struct dot version = record->version.dot;
+    struct dot version = version_stamp(&record->version);
     struct cells cells;
     if (!record->is_merged || version_is_gone(&record->version, now) ||
         !cells_read(record->value, &cells) || (cells.seen.count <= 1 && cells.seen.floor == 0) ||

@@ -25,6 +25,8 @@ static struct payload *make_record(struct round *round,
     const struct leaderless_shards *shards = round->shards;
     struct leaderless_record record = {
         .version = {.dot = {time, shards->ctx->self},
+                    .stamp = round->copy.stamp,
+                    .had_value = round->has_replaced,
                     .is_tombstone = round->is_deletion,
                     .expires = round->expires},
         .has_deps = true,
@@ -34,7 +36,9 @@ static struct payload *make_record(struct round *round,
     };
     token_settle(&record.deps, shards->stable.time);
     record.has_deps = token_is_kept(&record.deps, shards->stable.time);
-    if (merging_is_due(replica, round) && !merging_write(round, replica, &record)) {
+    /* As a delta, a superseded copy would remove what was added to the key since. */
+    if (!round->is_superseded && merging_is_due(replica, round) &&
+        !merging_write(round, replica, &record)) {
         return NULL;
     }
     const size_t most = LEADERLESS_RECORD_HEAD_MAX + record.key.size + record.value.size;
@@ -79,9 +83,10 @@ static bool is_too_late(const struct round *round)
 static enum written write_once(struct round *round, struct leaderless_replica *replica)
 {
     struct leaderless_shards *shards = round->shards;
-    const hlc_time times[] = {token_newest(&round->token), round->after, replica->since};
+    const hlc_time times[] = {token_newest(&round->token), round->after, replica->since,
+                              round_copy_time(round)};
     hlc_time after = 0;
-    for (size_t i = 0; i < 3; i++) {
+    for (size_t i = 0; i < sizeof times / sizeof times[0]; i++) {
         after = times[i] > after ? times[i] : after;
     }
     hlc_time time = 0;
@@ -96,6 +101,9 @@ static enum written write_once(struct round *round, struct leaderless_replica *r
     /* After the stamp is taken: the process may stall at any moment. */
     if (is_too_late(round)) {
         round_refuse(round, "TRYAGAIN", "the write reached its replica too late; nothing was done");
+        return REFUSED;
+    }
+    if (round->copy.kind != COPY_NONE && !round_admit_copy(round, replica, time)) {
         return REFUSED;
     }
     /* Not earlier: a node that has no stamp to give may not know the time yet. */
@@ -233,7 +241,7 @@ void round_end_write(struct round *round)
     if (round->is_addition) {
         token_need_merged(&round->token, round->write.dot.hlc);
     }
-    round->request->version = round->write.dot;
+    round->request->version = round->copy.kind != COPY_NONE ? round->copy.stamp : round->write.dot;
     hints_offer(round);
     round_finish(round, buf_bytes(&reply));
     buf_deinit(&reply);

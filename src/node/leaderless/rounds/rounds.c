@@ -245,6 +245,7 @@ static struct round *round_new(struct leaderless_shards *shards, struct node_req
         round->alone_until_ms = shards->ctx->now_ms + shards->ctx->options.own_replica_ms;
     }
     round->op = write_op_of(asked->op);
+    round->copy = write_copy_of(asked);
     if (round->op->value_arg != 0 && round->op->value_arg < asked->arg_count) {
         round->value = asked->args[round->op->value_arg];
     } else {
@@ -475,7 +476,7 @@ void rounds_written(struct leaderless_shards *shards, const struct leaderless_en
     const struct write_confirm confirm = {.node = shards->ctx->self,
                                           .map_version = shards->ctx->view.map->version,
                                           .dot = entry->dot};
-    if (round != NULL) {
+    if (round != NULL && round->copy.kind == COPY_NONE) {
         round->has_replaced = entry->has_replaced;
     }
     confirmed(shards, entry->answer_to.request, &confirm);

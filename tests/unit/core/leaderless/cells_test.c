@@ -521,7 +521,32 @@ TEST(a_context_is_a_text_that_cannot_be_mangled_unnoticed_into_none)
     }
 }
 
-TEST_MAIN(CASE(what_two_sides_count_is_added_up),
+/* One replica may hold a key as a plain version, and another as cells. */
+TEST(texts_are_ordered_as_plain_versions_are)
+{
+    static struct value held;
+    static struct value delta;
+    struct prng prng;
+    prng_init(&prng, 1);
+    struct version newest = {0};
+    for (hlc_time time = 10; time < 1000; time++) {
+        struct version version = {.dot = {time, 1}, .is_tombstone = prng_chance(&prng, 1, 3)};
+        if (prng_chance(&prng, 2, 3)) {
+            version.stamp = (struct dot){time - prng_between(&prng, 1, 5), 2};
+        }
+        struct writer w = writer_of(delta.memory, SIZE);
+        cells_of_version(&version, bytes_of(NULL, 0), &w);
+        delta.size = writer_size(&w);
+        take(&held, &delta, &nothing, 0);
+        newest = version_replaces(&newest, &version, &nothing) ? version : newest;
+        const struct cells cells = cells_in(&held);
+        const struct version text = cells_text_version(&cells);
+        EXPECT(version_compare(&text, &newest) == 0);
+    }
+}
+
+TEST_MAIN(CASE(texts_are_ordered_as_plain_versions_are),
+          CASE(what_two_sides_count_is_added_up),
           CASE(siblings_are_exactly_the_texts_that_nobody_had_read_and_replaced),
           CASE(a_context_is_a_text_that_cannot_be_mangled_unnoticed_into_none),
           CASE(a_set_replaces_what_its_replica_had_seen_and_no_more),

@@ -28,7 +28,7 @@ static int decode(const struct sample *sample, size_t size, struct leaderless_re
 static struct leaderless_record full(void)
 {
     struct leaderless_record record = {
-        .version = {.dot = {77, 3}, .expires = 99},
+        .version = {.dot = {77, 3}, .stamp = {70, 4}, .had_value = true, .expires = 99},
         .has_deps = true,
         .key = bytes_of_text("key"),
         .value = bytes_of_text("value"),
@@ -46,6 +46,7 @@ TEST(a_record_survives_its_bytes)
     struct leaderless_record back;
     EXPECT(decode(&sample, sample.size, &back) == Q_OK);
     EXPECT(dot_compare(back.version.dot, record.version.dot) == 0 && back.version.expires == 99);
+    EXPECT(dot_compare(back.version.stamp, record.version.stamp) == 0 && back.version.had_value);
     EXPECT(!back.version.is_tombstone && !back.is_head && back.has_deps);
     EXPECT(back.deps.exact_count == TOKEN_EXACT_MAX && back.deps.others_count == TOKEN_OTHERS_MAX);
     EXPECT(bytes_equal(back.key, record.key) && bytes_equal(back.value, record.value));
@@ -103,6 +104,16 @@ TEST(what_no_writer_writes_is_refused)
     EXPECT(decode(&bad, bad.size, &back) == Q_EPROTO);
 }
 
+TEST(a_stamp_is_below_its_dot)
+{
+    struct leaderless_record record = full();
+    struct leaderless_record back;
+    for (record.version.stamp.hlc = 1; record.version.stamp.hlc < 100; record.version.stamp.hlc++) {
+        const struct sample sample = encode(&record);
+        EXPECT((decode(&sample, sample.size, &back) == Q_OK) == (record.version.stamp.hlc < 77));
+    }
+}
+
 TEST(a_key_has_its_largest_size)
 {
     static uint8_t bytes[KEY_SIZE_MAX + 64];
@@ -122,4 +133,5 @@ TEST_MAIN(CASE(a_record_survives_its_bytes),
           CASE(a_deletion_and_a_head_have_no_value),
           CASE(a_record_that_was_cut_before_its_value_is_refused),
           CASE(what_no_writer_writes_is_refused),
+          CASE(a_stamp_is_below_its_dot),
           CASE(a_key_has_its_largest_size))

@@ -1,10 +1,9 @@
 /* Keys of the profile `replicas`: commands to the nodes that hold them.
  *
  * A write asks for all replicas while all live, else for a majority or for one: answering is what
- * this system is for. Who lives is known here first, since it is this process that kills. A node
- * that knows better says NOREPLICAS, and the next weaker level is tried. A write goes only to a
- * node that has just answered, and is sent again only if that node has refused it or was killed.
- * Any other write in doubt is looked for with reads.
+ * this system is for. Who lives is known here first, since it is this process that kills. The node
+ * weakens the level further if it must. If the node itself fails, the next one gets the write with
+ * the same stamp, so that it takes effect once (node/leaderless/rounds/retry.h).
  *
  * A read compares the local values of a majority of the replicas, or of all that are left, and
  * repeats that until they agree. Level quorum was rejected: it is bound to the causal token of the
@@ -16,9 +15,11 @@
 #include "base/hash.h"
 #include "base/os/heap.h"
 #include "compat/replicas/front/manager/manager.h"
+#include "db/version_text.h"
 
-#define WORDS_MAX 6
-#define PAUSE_MS  20
+#include <stdio.h>
+
+#define PAUSE_MS 20
 /* Replicas differ while a write is on its way, or one of them catches up. */
 #define AGREE_PAUSE_MS 2
 
@@ -39,13 +40,17 @@ struct command {
     bool writes;
 };
 
+/* What the attempts of one write share. */
+struct write_state {
+    char stamp[VERSION_TEXT_SIZE]; /* Empty before cluster version 5. */
+    bool is_in_doubt;              /* Some node may have logged the write. */
+};
+
 enum found {
     FOUND_NOBODY, /* No replica has answered. */
     FOUND_NOTHING,
     FOUND_DONE,
-    FOUND_UNCONFIRMED, /* The write has its timestamp, but too few replicas have confirmed it. */
-    FOUND_UNANSWERED,  /* The write was sent to a node that still runs, and may take it at any time.
-                        */
+    FOUND_UNCONFIRMED, /* The write may still take effect. */
     FOUND_SPLIT_BRAIN, /* The write was refused. */
     FOUND_OTHER_TYPE   /* A set or a hash, written through another interface. */
 };
@@ -86,7 +91,8 @@ static void keep(struct replicas *replicas, size_t place, struct replicas_connec
     replicas_disconnect(replicas, connection);
 }
 
-/* Sends a read, possibly twice. The connection has the reply; `keep` it. NULL: no answer. */
+/* Sends a command without effect, possibly twice. The connection has the reply; `keep` it. NULL: no
+ * answer. */
 static struct replicas_connection *ask(struct replicas *replicas,
                                        size_t place,
                                        const struct bytes *words,
@@ -167,25 +173,14 @@ static bool find_holding(struct replicas *replicas, struct bytes key, struct hol
 
 /* ---- commands ---- */
 
-/* Returns the number of words. */
-static size_t words_of(const struct command *command, enum reach reach, struct bytes out[WORDS_MAX])
-{
-    out[0] = bytes_of_text("Q.WITH");
-    out[1] = bytes_of_text("LEVEL");
-    out[2] = bytes_of_text(LEVELS[reach]);
-    out[3] = bytes_of_text(command->name);
-    out[4] = command->key;
-    out[5] = command->value;
-    return command->value.size > 0 ? 6 : 5;
-}
-
 static struct replicas_connection *read_at(struct replicas *replicas,
                                            size_t place,
                                            const struct command *command)
 {
-    struct bytes words[WORDS_MAX];
-    const size_t count = words_of(command, REACH_ONE, words);
-    return ask(replicas, place, words, count);
+    const struct bytes words[] = {bytes_of_text("Q.WITH"), bytes_of_text("LEVEL"),
+                                  bytes_of_text(LEVELS[REACH_ONE]), bytes_of_text(command->name),
+                                  command->key};
+    return ask(replicas, place, words, 5);
 }
 
 static enum found judge(const struct replicas_connection *connection)
@@ -223,32 +218,50 @@ static bool has_exited(struct replicas *replicas, size_t place, uint64_t process
     return false;
 }
 
-/* FOUND_NOBODY: the write may be sent again. A killed node may have logged it, but the key's lock
- * keeps other writes from coming between that copy and the next. */
+/* Asks the node for a stamp, and then sends it the write. FOUND_NOBODY: another node may try.
+ * A write without a stamp is repeated only after its node's exit. That node may have logged it, but
+ * the key's lock keeps other writes from coming between the two. */
 static enum found write_at(struct replicas *replicas,
                            size_t place,
                            const struct command *command,
-                           enum reach reach)
+                           enum reach reach,
+                           struct write_state *state)
 {
-    const struct bytes ping = bytes_of_text("PING");
-    struct replicas_connection *connection = ask(replicas, place, &ping, 1);
+    struct bytes words[] = {bytes_of_text("Q.WITH"),
+                            bytes_of_text("LEVEL"),
+                            bytes_of_text(LEVELS[reach]),
+                            bytes_of_text("STAMP"),
+                            bytes_of_text("NEW"),
+                            bytes_of_text(command->name),
+                            command->key,
+                            bytes_of_text("")};
+    const size_t count = command->value.size > 0 ? 8 : 7;
+    struct replicas_connection *connection = ask(replicas, place, words, count);
     if (connection == NULL) {
         return FOUND_NOBODY;
     }
-    const uint64_t process = process_of(replicas, place);
-    for (;; reach++) {
-        struct bytes words[WORDS_MAX];
-        const size_t count = words_of(command, reach, words);
-        if (!replicas->env.ask(replicas->env.context, connection, words, count)) {
-            replicas_disconnect(replicas, connection);
-            return has_exited(replicas, place, process) ? FOUND_NOBODY : FOUND_UNANSWERED;
-        }
-        if (reach == REACH_ONE || !is_error(connection, "NOREPLICAS")) {
-            break;
-        }
+    enum found found = judge(connection);
+    if (found != FOUND_DONE && found != FOUND_NOTHING) {
+        keep(replicas, place, connection);
+        return found;
     }
-    const enum found found =
-        is_error(connection, "OUTCOMEUNKNOWN") ? FOUND_UNCONFIRMED : judge(connection);
+    if (found == FOUND_DONE && !state->is_in_doubt) {
+        const struct bytes stamp = connection->items[0].bytes;
+        (void)snprintf(state->stamp, sizeof state->stamp, "%.*s", (int)stamp.size,
+                       (const char *)stamp.data);
+    }
+    const bool has_stamp = state->stamp[0] != '\0';
+    const uint64_t process = process_of(replicas, place);
+    words[4] = bytes_of_text(has_stamp ? state->stamp : "NONE");
+    words[7] = command->value;
+    if (!replicas->env.ask(replicas->env.context, connection, words, count)) {
+        replicas_disconnect(replicas, connection);
+        state->is_in_doubt = true;
+        return has_stamp || has_exited(replicas, place, process) ? FOUND_NOBODY : FOUND_UNCONFIRMED;
+    }
+    const bool is_unknown = is_error(connection, "OUTCOMEUNKNOWN");
+    state->is_in_doubt |= is_unknown;
+    found = is_unknown && !has_stamp ? FOUND_UNCONFIRMED : judge(connection);
     keep(replicas, place, connection);
     return found;
 }
@@ -256,7 +269,8 @@ static enum found write_at(struct replicas *replicas,
 /* Asks the replicas one after the other until one has done it. */
 static enum found write_to(struct replicas *replicas,
                            const struct command *command,
-                           const struct holding *holding)
+                           const struct holding *holding,
+                           struct write_state *state)
 {
     struct holding live = *holding;
     live.count = replicas_order_live(replicas, live.nodes, live.count);
@@ -264,7 +278,7 @@ static enum found write_to(struct replicas *replicas,
     const enum reach reach = live.count == holding->count ? REACH_ALL : weaker;
     enum found found = FOUND_NOBODY;
     for (size_t i = 0; i < live.count && found == FOUND_NOBODY; i++) {
-        found = write_at(replicas, live.nodes[i], command, reach);
+        found = write_at(replicas, live.nodes[i], command, reach, state);
     }
     return found;
 }
@@ -337,53 +351,26 @@ static bool are_failed(struct replicas *replicas, const struct holding *holding)
     return are_failed;
 }
 
-/* Reads the key until a majority, or all that are left, show the write. */
-static enum found confirm(struct replicas *replicas,
-                          const struct command *write,
-                          uint64_t until_ms,
-                          struct replicas_answer *answer)
-{
-    const struct command get = {.name = "GET", .key = write->key};
-    const enum found wanted = write->value.size > 0 ? FOUND_DONE : FOUND_NOTHING;
-    do {
-        struct holding holding;
-        bool agree = false;
-        if (find_holding(replicas, get.key, &holding) &&
-            compare(replicas, &get, &holding, answer, &agree) == wanted && agree &&
-            bytes_equal(buf_bytes(&answer->value), write->value)) {
-            return FOUND_DONE;
-        }
-        replicas_sleep(replicas, PAUSE_MS);
-    } while (replicas_now_ms(replicas) < until_ms && !replicas->is_stopping);
-    return FOUND_UNCONFIRMED;
-}
-
 /* Nodes that are meant to live and do not answer are starting, or about to: they are waited for. */
 static enum found run(struct replicas *replicas,
                       const struct command *command,
                       struct replicas_answer *answer)
 {
     const uint64_t began_ms = replicas_now_ms(replicas);
+    struct write_state write = {0};
     for (;;) {
         struct holding holding;
         enum found found = FOUND_NOBODY;
         bool agree = true;
         if (find_holding(replicas, command->key, &holding)) {
-            found = command->writes ? write_to(replicas, command, &holding)
+            found = command->writes ? write_to(replicas, command, &holding, &write)
                                     : compare(replicas, command, &holding, answer, &agree);
-        }
-        /* `answer` has the key's previous value. If that is the same, no read can show the write.
-         */
-        if (found == FOUND_UNCONFIRMED ||
-            (found == FOUND_UNANSWERED &&
-             !bytes_equal(buf_bytes(&answer->value), command->value))) {
-            return confirm(replicas, command, began_ms + REPLICAS_PATIENCE_MS, answer);
         }
         const uint64_t waited_ms = replicas_now_ms(replicas) - began_ms;
         if ((found != FOUND_NOBODY && (agree || waited_ms >= REPLICAS_ASK_MS)) ||
             are_failed(replicas, &holding) || replicas->is_stopping ||
             waited_ms >= REPLICAS_PATIENCE_MS) {
-            return found;
+            return write.is_in_doubt && found != FOUND_DONE ? FOUND_UNCONFIRMED : found;
         }
         replicas_sleep(replicas, agree ? PAUSE_MS : AGREE_PAUSE_MS);
     }
@@ -397,7 +384,6 @@ static enum replicas_outcome outcome_of(enum found found, struct replicas_answer
     switch (found) {
     case FOUND_NOBODY: return REPLICAS_UNAVAILABLE;
     case FOUND_UNCONFIRMED:
-    case FOUND_UNANSWERED:
         answer->reason = "The replicas have not confirmed the write; it may still take effect";
         return REPLICAS_UNAVAILABLE;
     case FOUND_SPLIT_BRAIN:

@@ -3,11 +3,13 @@
 #include "harness/loose_world.h"
 #include "harness/node_inside.h"
 #include "harness/plant_env.h"
+#include "node/leaderless/private.h"
 #include "node/leaderless/rounds/retry.h"
 
 static const struct retry_policy SAME_LEVEL = {0};
 static const struct retry_policy DOWN_TO_QUORUM = {.weakest = LEVEL_QUORUM};
 static const struct retry_policy DOWN_TO_ONE = {.weakest = LEVEL_ONE};
+static const struct retry_policy ONLY_EXISTING = {.deletes_only_existing = true};
 
 #define VALUE    "the value under test"
 #define DELAY_MS 2000
@@ -16,6 +18,8 @@ static node_id outside;     /* It has no replica. */
 static node_id replicas[3]; /* The first is the one that `outside` prefers. */
 static node_id last_asked;
 static node_id delayed; /* Forwards to it take DELAY_MS. */
+static uint16_t version_max;
+static size_t forwards_sent;
 static size_t writes_sent;
 static struct answer client;
 static struct token token;
@@ -27,6 +31,7 @@ static enum world_verdict watch_forwards(struct world *of, const struct world_me
         return WORLD_PASS;
     }
     last_asked = sent->to;
+    forwards_sent++;
     writes_sent += memmem(sent->body, sent->size, VALUE, sizeof VALUE - 1) != NULL;
     if (sent->to != delayed) {
         return WORLD_PASS;
@@ -38,11 +43,13 @@ static enum world_verdict watch_forwards(struct world *of, const struct world_me
 static void begin(enum op op, enum level level, const struct retry_policy *policy)
 {
     const struct bytes args[] = {bytes_of_text("k"), bytes_of_text(VALUE)};
-    const struct request request = {.op = op,
-                                    .level = level,
-                                    .keyspace = loose,
-                                    .args = args,
-                                    .arg_count = op == OP_SET ? 2 : 1};
+    const struct request request = {
+        .op = op,
+        .flags = op == OP_SET && policy == &ONLY_EXISTING ? REQUEST_SAY_REPLACED : 0,
+        .level = level,
+        .keyspace = loose,
+        .args = args,
+        .arg_count = op == OP_SET ? 2 : 1};
     client.request.retry = policy;
     client.request.token = &token;
     began_ms = world.now_ms;
@@ -61,7 +68,7 @@ static bool ends_with(const char *text)
     return await_reply() <= 1001 && answer_starts(&client, text);
 }
 
-/* Runs until the probe is answered and the write is on its way. */
+/* Runs until the write is on its way. */
 static void begin_write(enum level level, const struct retry_policy *policy)
 {
     begin(OP_SET, level, policy);
@@ -71,9 +78,32 @@ static void begin_write(enum level level, const struct retry_policy *policy)
     REQUIRE(writes_sent == 1 && last_asked == replicas[0]);
 }
 
-static void open_cluster(void)
+static void as_profile(const struct world_place *place, struct node_options *options)
 {
-    loose_open_tweaked(4, 3, NULL);
+    (void)place;
+    options->rebuilds_map = true;
+    options->version_max = version_max;
+}
+
+/* Only a node with some leaderless replica proposes stamps. */
+static void give_all_nodes_a_replica(void)
+{
+    struct cluster_command command = {.kind = CLUSTER_COMMAND_CREATE,
+                                      .made_for = root_map(&world)->version,
+                                      .keyspace = maps_keyspace(2, CLUSTER_PLACEMENT_SLOTS, 1)};
+    command.keyspace.engine = CLUSTER_ENGINE_LEADERLESS;
+    command.keyspace.level = CLUSTER_LEVEL_CAUSAL;
+    command.keyspace.floor = CLUSTER_LEVEL_ONE;
+    command.keyspace.replication = 4;
+    REQUIRE(root_change(&world, 1, &command) == Q_OK);
+    root_run_for(&world, 500);
+}
+
+static void open_at_version(uint16_t version)
+{
+    version_max = version;
+    loose_open_tweaked(4, 3, as_profile);
+    give_all_nodes_a_replica();
     const struct cluster_members members =
         cluster_map_shard(root_map(&world), loose_shard())->replicas;
     outside = 1;
@@ -92,6 +122,11 @@ static void open_cluster(void)
     for (size_t i = 0; i < members.count; i++) {
         replicas[members.nodes[i] == last_asked ? 0 : count++] = members.nodes[i];
     }
+}
+
+static void open_cluster(void)
+{
+    open_at_version(CLUSTER_VERSION_5);
 }
 
 static void close_cluster(void)
@@ -141,7 +176,7 @@ TEST(a_write_avoids_a_stalled_replica_and_does_not_return_after_a_deletion)
     EXPECT(await_reply() < RETRY_HEDGE_MS + 20 && answer_starts(&client, "OK"));
     EXPECT(token_has(&token, loose_shard(), client.request.version));
     delete_at(last_asked);
-    EXPECT(converges_to(NULL) && writes_sent == 1);
+    EXPECT(converges_to(NULL));
     close_cluster();
 }
 
@@ -168,9 +203,9 @@ TEST(a_refused_write_has_no_effect_and_a_weaker_level_takes_it)
     close_cluster();
 }
 
-TEST(a_write_that_reaches_no_replica_is_refused_and_never_arrives)
+TEST(before_version_5_a_write_that_reaches_no_replica_is_refused)
 {
-    open_cluster();
+    open_at_version(CLUSTER_VERSION_4);
     kill_replica(replicas[1]);
     kill_replica(replicas[2]);
     delayed = replicas[0];
@@ -192,7 +227,7 @@ TEST(a_write_keeps_its_timestamp_at_a_weaker_level)
     delete_at(replicas[1]);
     EXPECT(ends_with("OK") && dot_compare(client.request.version, stamp) == 0);
     world.places[replicas[2]].disk_holds = false;
-    EXPECT(converges_to(NULL) && writes_sent == 1);
+    EXPECT(converges_to(NULL));
     close_cluster();
 }
 
@@ -217,7 +252,7 @@ static enum world_verdict hide_timestamp(struct world *of, const struct world_me
 
 TEST(a_write_at_an_older_replica_is_confirmed_by_its_value)
 {
-    open_cluster();
+    open_at_version(CLUSTER_VERSION_4);
     world.places[replicas[2]].disk_holds = true;
     world.judge = hide_timestamp;
     begin_write(LEVEL_ALL, &DOWN_TO_QUORUM);
@@ -232,7 +267,7 @@ TEST(a_write_is_not_acknowledged_below_its_weakest_level)
     world.places[replicas[1]].disk_holds = true;
     world.places[replicas[2]].disk_holds = true;
     begin_write(LEVEL_ALL, &DOWN_TO_QUORUM);
-    EXPECT(ends_with("OUTCOMEUNKNOWN") && !client.request.refused && writes_sent == 1);
+    EXPECT(ends_with("OUTCOMEUNKNOWN") && !client.request.refused);
     close_cluster();
 }
 
@@ -240,7 +275,7 @@ TEST(a_write_is_not_acknowledged_below_its_weakest_level)
 static void write_without_reply(bool reaches_peers)
 {
     world.places[replicas[0]].disk_holds = true;
-    begin_write(LEVEL_CAUSAL, &SAME_LEVEL);
+    begin_write(LEVEL_CAUSAL, &ONLY_EXISTING);
     world_run_for(&world, 5);
     loose_cut_off(replicas[0], !reaches_peers);
     world_cut(&world, outside, replicas[0], true);
@@ -251,12 +286,12 @@ static void write_without_reply(bool reaches_peers)
 static void restart_preferred_replica(void)
 {
     loose_cut_off(replicas[0], false);
-    world_start(&world, replicas[0]);
+    root_start(&world, replicas[0]);
 }
 
-TEST(a_write_is_not_repeated_while_its_replica_may_be_serving)
+TEST(before_version_5_a_write_in_doubt_is_not_repeated)
 {
-    open_cluster();
+    open_at_version(CLUSTER_VERSION_4);
     write_without_reply(false);
     node_peer_changed(loose_node(outside), replicas[0], false);
     EXPECT(loose_holds(replicas[0], LEVEL_ONE, "k", VALUE));
@@ -268,36 +303,105 @@ TEST(a_write_is_not_repeated_while_its_replica_may_be_serving)
     close_cluster();
 }
 
-TEST(a_write_that_a_killed_replica_has_passed_on_is_confirmed)
+static bool counts_within(int64_t count, uint64_t time_ms)
+{
+    return await_reply() < time_ms && client.item.kind == REPLY_INTEGER &&
+           client.item.integer == count;
+}
+
+TEST(a_write_takes_one_forward)
 {
     open_cluster();
-    write_without_reply(true);
-    kill_replica(replicas[0]);
-    EXPECT(ends_with("OK") && writes_sent == 1 && client.request.version.origin == replicas[0]);
+    forwards_sent = 0;
+    begin(OP_SET, LEVEL_CAUSAL, &SAME_LEVEL);
+    EXPECT(ends_with("OK") && forwards_sent == 1 && converges_to(VALUE));
     close_cluster();
 }
 
-TEST(a_write_that_died_with_its_replica_goes_to_another)
+TEST(a_second_copy_repeats_that_the_key_was_created)
+{
+    open_cluster();
+    delete_at(replicas[0]);
+    world_run_for(&world, 50);
+    write_without_reply(true);
+    EXPECT(counts_within(0, RETRY_HEDGE_MS + 20) && writes_sent == 2);
+    close_cluster();
+}
+
+TEST(a_write_that_died_with_its_replica_goes_to_another_at_once)
 {
     open_cluster();
     write_without_reply(false);
     kill_replica(replicas[0]);
-    EXPECT(ends_with("OK") && loose_holds(last_asked, LEVEL_ONE, "k", VALUE));
-    delete_at(last_asked);
-    restart_preferred_replica();
-    EXPECT(converges_to(NULL));
+    EXPECT(counts_within(1, 150) && loose_holds(last_asked, LEVEL_ONE, "k", VALUE));
     close_cluster();
 }
 
-TEST(a_write_that_may_have_been_replaced_is_not_sent_again)
+/* With a set in the shard, SET and DEL are logged as cells. */
+TEST(a_write_that_was_deleted_at_a_cut_off_replica_does_not_return)
+{
+    for (int has_set = 0; has_set < 2; has_set++) {
+        open_cluster();
+        REQUIRE(!has_set || loose_run(replicas[0], OP_SADD, LEVEL_ALL, "s", "m")->integer == 1);
+        write_without_reply(false);
+        EXPECT(loose_holds(replicas[0], LEVEL_ONE, "k", VALUE));
+        delete_at(replicas[0]);
+        kill_replica(replicas[0]);
+        EXPECT(counts_within(1, 150));
+        restart_preferred_replica();
+        EXPECT(converges_to(NULL));
+        close_cluster();
+    }
+}
+
+/* The stable time passes the deletion meanwhile. */
+TEST(a_late_copy_meets_the_tombstone_or_is_refused)
+{
+    for (uint64_t late_ms = 1000; late_ms < WRITE_COPY_WINDOW_MS + 3000; late_ms += 5500) {
+        open_cluster();
+        begin_write(LEVEL_QUORUM, &SAME_LEVEL);
+        REQUIRE(ends_with("OK"));
+        const struct write_copy copy = {.kind = COPY_ORDERED, .stamp = client.request.version};
+        delete_at(replicas[0]);
+        world_run_for(&world, late_ms);
+        const bool is_in_time = late_ms < WRITE_COPY_WINDOW_MS;
+        EXPECT(loose_holds(replicas[1], LEVEL_ONE, "k", NULL) &&
+               (answer.request.version.hlc != 0) == is_in_time);
+        const struct bytes args[] = {bytes_of_text("k"), bytes_of_text(VALUE)};
+        struct request request = {
+            .op = OP_SET, .level = LEVEL_ONE, .keyspace = loose, .args = args, .arg_count = 2};
+        write_copy_encode(&copy, &request);
+        answer_ask(&world, replicas[1], &client, request, 1000);
+        answer_wait(&world, &client);
+        EXPECT(answer_starts(&client, is_in_time ? "OK" : "TRYAGAIN") && converges_to(NULL));
+        close_cluster();
+    }
+}
+
+TEST(a_write_follows_an_earlier_one_from_a_faster_clock)
+{
+    for (int is_hedged = 0; is_hedged < 2; is_hedged++) {
+        open_cluster();
+        groups_leaderless(loose_node(replicas[1])->groups, loose_shard())
+            ->shards->clock.stamps.hlc.last += hlc_from_ms(300);
+        loose_set(replicas[1], LEVEL_ALL, "k", "ahead");
+        delayed = is_hedged ? replicas[0] : NODE_NONE;
+        begin(OP_SET, is_hedged ? LEVEL_QUORUM : LEVEL_CAUSAL, &SAME_LEVEL);
+        EXPECT(ends_with("OK") && converges_to(VALUE));
+        close_cluster();
+    }
+}
+
+TEST(a_deletion_that_finds_no_key_spares_a_concurrent_write)
 {
     open_cluster();
-    write_without_reply(true);
-    kill_replica(replicas[0]);
-    delete_at(replicas[1]);
-    EXPECT(ends_with("OUTCOMEUNKNOWN"));
-    restart_preferred_replica();
-    EXPECT(converges_to(NULL));
+    REQUIRE(loose_run(replicas[0], OP_DEL, LEVEL_ALL, "k", NULL)->integer == 1);
+    loose_cut_off(replicas[0], true);
+    loose_set(replicas[0], LEVEL_ONE, "k", "concurrent");
+    begin(OP_DEL, LEVEL_CAUSAL, &ONLY_EXISTING);
+    EXPECT(counts_within(0, RETRY_HEDGE_MS + 20));
+    loose_cut_off(replicas[0], false);
+    EXPECT(converges_to("concurrent"));
     close_cluster();
 }
 
@@ -305,9 +409,9 @@ TEST(a_write_that_a_killed_replica_may_hold_is_never_reported_as_refused)
 {
     open_cluster();
     begin_write(LEVEL_QUORUM, &SAME_LEVEL);
+    world_crash(&world, replicas[1], 0);
     kill_replica(replicas[0]);
-    kill_replica(replicas[1]);
-    EXPECT(ends_with("OUTCOMEUNKNOWN") && writes_sent == 2 && !client.request.refused);
+    EXPECT(ends_with("OUTCOMEUNKNOWN") && !client.request.refused);
     close_cluster();
 }
 
@@ -332,7 +436,8 @@ TEST(a_cancelled_request_sends_nothing_more)
     delayed = replicas[0];
     begin(OP_SET, LEVEL_CAUSAL, &SAME_LEVEL);
     router_cancel(loose_node(outside)->router, &client.request);
-    EXPECT(converges_to("old") && client.count == 0 && last_asked == replicas[0]);
+    EXPECT(converges_to("old") && writes_sent == 1 && client.count == 0 &&
+           last_asked == replicas[0]);
     close_cluster();
 }
 
@@ -340,14 +445,18 @@ TEST_MAIN(CASE(a_read_goes_to_another_replica_and_the_next_one_does_not_wait),
           CASE(a_write_avoids_a_stalled_replica_and_does_not_return_after_a_deletion),
           CASE(a_cut_off_replica_is_waited_for_only_once),
           CASE(a_refused_write_has_no_effect_and_a_weaker_level_takes_it),
-          CASE(a_write_that_reaches_no_replica_is_refused_and_never_arrives),
+          CASE(before_version_5_a_write_that_reaches_no_replica_is_refused),
           CASE(a_write_keeps_its_timestamp_at_a_weaker_level),
           CASE(a_write_at_an_older_replica_is_confirmed_by_its_value),
           CASE(a_write_is_not_acknowledged_below_its_weakest_level),
-          CASE(a_write_is_not_repeated_while_its_replica_may_be_serving),
-          CASE(a_write_that_a_killed_replica_has_passed_on_is_confirmed),
-          CASE(a_write_that_died_with_its_replica_goes_to_another),
-          CASE(a_write_that_may_have_been_replaced_is_not_sent_again),
+          CASE(before_version_5_a_write_in_doubt_is_not_repeated),
+          CASE(a_write_takes_one_forward),
+          CASE(a_second_copy_repeats_that_the_key_was_created),
+          CASE(a_write_that_died_with_its_replica_goes_to_another_at_once),
+          CASE(a_write_that_was_deleted_at_a_cut_off_replica_does_not_return),
+          CASE(a_late_copy_meets_the_tombstone_or_is_refused),
+          CASE(a_write_follows_an_earlier_one_from_a_faster_clock),
+          CASE(a_deletion_that_finds_no_key_spares_a_concurrent_write),
           CASE(a_write_that_a_killed_replica_may_hold_is_never_reported_as_refused),
           CASE(a_node_that_stops_does_not_refuse_a_write_that_it_has_logged),
           CASE(a_cancelled_request_sends_nothing_more))

@@ -1,0 +1,59 @@
+/* Decides whether a replica logs a copy of a retried write (write_copy.h). */
+#include "db/reply.h"
+#include "db/version_text.h"
+#include "node/leaderless/clock_driver.h"
+#include "node/leaderless/merging.h"
+#include "node/leaderless/private.h"
+#include "node/leaderless/rounds/round_parts.h"
+
+static bool accepts_stamp(const struct round *round, const struct version *current, hlc_time time)
+{
+    const struct dot stamp = round->copy.stamp;
+    if (stamp.hlc >= time || stamp.hlc <= leaderless_purge_time(round->shards, time)) {
+        return false;
+    }
+    switch (round->copy.kind) {
+    case COPY_PROPOSED:
+        return stamp.hlc > round->after && dot_compare(stamp, version_stamp(current)) > 0 &&
+               !hlc_is_ahead(time, hlc_to_ms(stamp.hlc), ORIGIN_CLOCK_DRIFT_MS);
+    case COPY_REPEATED:
+    case COPY_ORDERED: return true;
+    case COPY_NONE:
+    case COPY_QUERY: break;
+    }
+    return false;
+}
+
+hlc_time round_copy_time(const struct round *round)
+{
+    const hlc_time time = round->copy.stamp.hlc;
+    const bool is_usable = time != 0 && !hlc_is_ahead(time, leaderless_clock_now_ms(round->shards),
+                                                      ORIGIN_CLOCK_DRIFT_MS);
+    return is_usable ? time : 0;
+}
+
+bool round_admit_copy(struct round *round, struct leaderless_replica *replica, hlc_time time)
+{
+    struct version current;
+    if (!merging_foresee_version(replica, round->key, &current)) {
+        round_refuse(round, "ERR", "the storage failed");
+        return false;
+    }
+    const int order = dot_compare(round->copy.stamp, version_stamp(&current));
+    round->is_superseded = order <= 0;
+    round->has_replaced = order == 0 ? current.had_value : !version_is_gone(&current, time);
+    struct buf reply = {0};
+    if (!accepts_stamp(round, &current, time)) {
+        char text[VERSION_TEXT_SIZE];
+        round->request->version = (struct dot){time, round->shards->ctx->self};
+        version_print(round->request->version, text);
+        reply_bulk(&reply, bytes_of_text(text));
+    } else if (round->copy.needs_value && !round->has_replaced) {
+        reply_integer(&reply, 0);
+    } else {
+        return true;
+    }
+    round_finish(round, buf_bytes(&reply));
+    buf_deinit(&reply);
+    return false;
+}
