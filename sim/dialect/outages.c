@@ -240,7 +240,7 @@ void outages_aim(struct testbed *bed, node_id place)
 
 void outages_hold(struct testbed *bed, node_id place, uint32_t others, uint64_t length_ms)
 {
-    impair(bed, host_bit(place), length_ms);
+    impair(bed, host_bit(place), length_ms, hosts_count(others) > 1);
     set_links(bed, host_bit(place), others, LINK_HELD);
     testbed_sleep(bed, length_ms);
     set_links(bed, host_bit(place), others, LINK_UP);
