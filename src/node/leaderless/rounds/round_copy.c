@@ -1,4 +1,6 @@
 /* Decides whether a replica logs a copy of a retried write (write_copy.h). */
+#include "base/err.h"
+#include "db/machine/versions.h"
 #include "db/reply.h"
 #include "db/version_text.h"
 #include "node/leaderless/clock_driver.h"
@@ -24,6 +26,26 @@ static bool accepts_stamp(const struct round *round, const struct version *curre
     return false;
 }
 
+/* Acknowledges the write if an earlier copy is durable here, and that is enough for the level. On a
+ * slow disk, each new copy would run out of time like the one before. */
+static bool end_if_applied(struct round *round, struct leaderless_replica *replica)
+{
+    struct stored_version stored;
+    if (round->level >= LEADERLESS_QUORUM ||
+        stored_read(&replica->machine, round->key, &stored) != Q_OK) {
+        return false;
+    }
+    const struct version applied = stored.record.version;
+    stored_release(&replica->machine, &stored);
+    if (applied.stamp.hlc == 0 || dot_compare(applied.stamp, round->copy.stamp) != 0 ||
+        !vector_covers(leaderless_replica_vector(replica), applied.dot)) {
+        return false;
+    }
+    round->write.dot = applied.dot;
+    round_end_write(round);
+    return true;
+}
+
 hlc_time round_copy_time(const struct round *round)
 {
     const hlc_time time = round->copy.stamp.hlc;
@@ -42,6 +64,9 @@ bool round_admit_copy(struct round *round, struct leaderless_replica *replica, h
     const int order = dot_compare(round->copy.stamp, version_stamp(&current));
     round->is_superseded = order <= 0;
     round->has_replaced = order == 0 ? current.had_value : !version_is_gone(&current, time);
+    if (order == 0 && end_if_applied(round, replica)) {
+        return false;
+    }
     struct buf reply = {0};
     if (!accepts_stamp(round, &current, time)) {
         char text[VERSION_TEXT_SIZE];

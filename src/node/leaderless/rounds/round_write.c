@@ -242,7 +242,9 @@ void round_end_write(struct round *round)
         token_need_merged(&round->token, round->write.dot.hlc);
     }
     round->request->version = round->copy.kind != COPY_NONE ? round->copy.stamp : round->write.dot;
-    hints_offer(round);
+    if (round->record != NULL) {
+        hints_offer(round);
+    }
     round_finish(round, buf_bytes(&reply));
     buf_deinit(&reply);
 }

@@ -324,6 +324,9 @@ TEST(a_second_copy_repeats_that_the_key_was_created)
     delete_at(replicas[0]);
     world_run_for(&world, 50);
     write_without_reply(true);
+    /* The first copy is durable there, so the second needs no sync. */
+    world.places[replicas[1]].disk_holds = true;
+    world.places[replicas[2]].disk_holds = true;
     EXPECT(counts_within(0, RETRY_HEDGE_MS + 20) && writes_sent == 2);
     close_cluster();
 }
