@@ -25,6 +25,7 @@ void calls_deinit(struct calls *calls)
     buf_deinit(&calls->reply);
     buf_deinit(&calls->publications);
     buf_deinit(&calls->trace);
+    walk_layer_deinit(&calls->walk);
     if (calls->samples != NULL) {
         reply_samples_free(calls->samples);
     }

@@ -7,6 +7,16 @@
 #include "db/parse.h"
 #include "db/script/evaluate.h"
 
+/* The request's writes as its walks over all keys see them. Zeroed before the first walk. */
+struct walk_layer {
+    struct engine *engine;  /* Owned: a layer over `below`. */
+    struct engine *below;   /* Borrowed. */
+    size_t operation_count; /* How many operations of the overlay it reflects. */
+    uint64_t rewind_count;  /* The overlay's, when the layer was made. */
+    uint64_t complete_from; /* It may lack the keys before this place. */
+    bool has_expiry;        /* It also has the changes of the expiry index. */
+};
+
 /* Of one request, which may have several scripts. Zeroed but for the first three fields. */
 struct calls {
     struct evaluation *evaluation;
@@ -20,6 +30,7 @@ struct calls {
     bool is_out_of_memory; /* It may not add data, unless it has written already. */
     bool has_written;
     struct prng random;
+    struct walk_layer walk;
     struct reply_samples *samples; /* Owned; NULL outside a trial run. */
     struct buf reply;              /* Of the last command. */
     struct buf publications;       /* Of the running script. */
@@ -83,6 +94,7 @@ void calls_list_keys(struct calls *calls, struct bytes pattern);
 void calls_random_key(struct calls *calls);
 void calls_count_keys(struct calls *calls);
 void calls_scan(struct calls *calls, const struct request *asked);
+void walk_layer_deinit(struct walk_layer *layer);
 /* calls_operate for one of these four in a transaction. */
 bool calls_walk_keys(struct calls *calls, const struct request *command, struct buf *reply);
 

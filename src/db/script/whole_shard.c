@@ -1,6 +1,7 @@
 /* Commands about all keys, inside a script or transaction. The front serves them with many
  * requests; here the machine has the whole keyspace, which is walked at once. */
 #include "base/err.h"
+#include "base/min_max.h"
 #include "db/key_cursor.h"
 #include "db/machine/layered.h"
 #include "db/machine/machine_private.h"
@@ -12,33 +13,63 @@
 #define WALK_KEYS_MAX 4000000
 #define PAGE_KEYS     1000
 
-/* SCAN reads the engine, so the overlay is laid over it for as long as the walk takes. A script
- * that scans and deletes has most of its writes before the place `from`, and those are left out. */
-static struct engine *begin_walk(struct calls *calls, uint64_t from)
+void walk_layer_deinit(struct walk_layer *layer)
 {
-    struct machine *machine = calls->evaluation->machine;
-    struct engine *engine = machine->engine;
-    const struct overlay *overlay = &machine->overlay;
-    machine->engine = layered_new(engine);
-    for (size_t i = 0; i < overlay->operation_count; i++) {
-        const struct engine_operation *operation = &overlay->operations[i];
-        uint64_t place = 0;
-        struct bytes key;
-        calls->steps++;
-        if (operation->kind == ENGINE_DELETE_RANGE ||
-            !storage_key_split(operation->key, &place, &key) || place >= from) {
-            (void)machine->engine->ops->write(machine->engine, operation, 1); /* It cannot fail. */
-            calls->steps += KEY_STEPS + operation->value.size / 32;
-        }
+    if (layer->engine != NULL) {
+        layer->engine->ops->close(layer->engine);
     }
-    return engine;
 }
 
-static void end_walk(struct calls *calls, struct engine *engine)
+/* Walks need only the headers of keys. A script that scans and deletes has most of its writes
+ * before the place `from`, and those are left out. */
+static void add_to_layer(struct calls *calls, struct engine_operation operation, uint64_t from)
+{
+    struct walk_layer *layer = &calls->walk;
+    if (operation.kind != ENGINE_DELETE_RANGE) {
+        uint64_t place = 0;
+        uint64_t ms = 0;
+        struct bytes key;
+        const bool is_key = storage_key_split(operation.key, &place, &key);
+        if (is_key && place < from) {
+            layer->complete_from = max_u64(layer->complete_from, place + 1);
+            return;
+        }
+        if (!is_key && !(layer->has_expiry && storage_key_expiry_split(operation.key, &ms, &key))) {
+            return;
+        }
+        operation.value.size = min_u64(operation.value.size, VALUE_HEADER_SIZE_MAX);
+    }
+    (void)layer->engine->ops->write(layer->engine, &operation, 1); /* It cannot fail. */
+    calls->steps += KEY_STEPS;
+}
+
+/* A walk reads the engine, so the overlay is laid over that until end_walk. The layer is kept, and
+ * the next walk adds only the new writes. */
+static void begin_walk(struct calls *calls, uint64_t from, bool needs_expiry)
 {
     struct machine *machine = calls->evaluation->machine;
-    machine->engine->ops->close(machine->engine);
-    machine->engine = engine;
+    const struct overlay *overlay = &machine->overlay;
+    struct walk_layer *layer = &calls->walk;
+    if (layer->below != machine->engine || layer->rewind_count != overlay->rewind_count ||
+        from < layer->complete_from || (needs_expiry && !layer->has_expiry)) {
+        walk_layer_deinit(layer);
+        *layer = (struct walk_layer){.engine = layered_new(machine->engine),
+                                     .below = machine->engine,
+                                     .rewind_count = overlay->rewind_count,
+                                     .has_expiry = needs_expiry};
+    }
+    for (size_t i = layer->operation_count; i < overlay->operation_count; i++) {
+        calls->steps++;
+        /* DBSIZE may come again, and would have to start over if keys were left out. */
+        add_to_layer(calls, overlay->operations[i], layer->has_expiry ? 0 : from);
+    }
+    layer->operation_count = overlay->operation_count;
+    machine->engine = layer->engine;
+}
+
+static void end_walk(struct calls *calls)
+{
+    calls->evaluation->machine->engine = calls->walk.below;
 }
 
 /* Appends the keys of one page to `keys`, and moves the cursor on. Returns how many there were. */
@@ -84,9 +115,9 @@ void calls_scan(struct calls *calls, const struct request *asked)
         reply_error(&calls->reply, "ERR", "invalid cursor");
         return;
     }
-    struct engine *engine = begin_walk(calls, (uint64_t)scan.a);
+    begin_walk(calls, (uint64_t)scan.a, false);
     const size_t count = read_page(calls, &scan, &keys);
-    end_walk(calls, engine);
+    end_walk(calls);
     const bool is_short = scan.a != 0 && machine->follows_version_3;
     const int64_t cursor =
         is_short ? (int64_t)key_cursor_of((uint64_t)scan.a, false, machine->follows_version_4)
@@ -101,7 +132,7 @@ void calls_scan(struct calls *calls, const struct request *asked)
 
 void calls_list_keys(struct calls *calls, struct bytes pattern)
 {
-    struct engine *engine = begin_walk(calls, 0);
+    begin_walk(calls, 0, false);
     struct request scan = {.op = OP_SCAN, .b = PAGE_KEYS, .args = &pattern, .arg_count = 1};
     const uint64_t limit = calls_memory_max(calls);
     const uint64_t size_max = meter_lower(limit / METER_REPLY_COPIES, REPLY_SIZE_MAX);
@@ -111,7 +142,7 @@ void calls_list_keys(struct calls *calls, struct bytes pattern)
     do {
         count += read_page(calls, &scan, &keys);
     } while (scan.a != 0 && ++pages < WALK_KEYS_MAX / PAGE_KEYS && buf_size(&keys) <= size_max);
-    end_walk(calls, engine);
+    end_walk(calls);
     if (size_max < REPLY_SIZE_MAX && buf_size(&keys) > size_max) {
         meter_refuse(&calls->reply, limit);
     } else if (scan.a != 0) {
@@ -127,7 +158,7 @@ void calls_list_keys(struct calls *calls, struct bytes pattern)
 
 void calls_random_key(struct calls *calls)
 {
-    struct engine *engine = begin_walk(calls, 0);
+    begin_walk(calls, 0, false);
     struct request scan = {
         .op = OP_SCAN, .a = (int64_t)prng_below(&calls->random, KEY_PLACE_END), .b = 16};
     struct buf keys = {0};
@@ -137,7 +168,7 @@ void calls_random_key(struct calls *calls)
         count = read_page(calls, &scan, &keys);
         ends += calls->err != Q_OK ? 2 : scan.a == 0 ? 1 : 0;
     }
-    end_walk(calls, engine);
+    end_walk(calls);
     struct reader r = reader_of(buf_bytes(&keys));
     struct reply_item item = {.kind = REPLY_NIL};
     for (uint64_t i = count > 0 ? 1 + prng_below(&calls->random, count) : 0; i > 0; i--) {
@@ -149,7 +180,7 @@ void calls_random_key(struct calls *calls)
 
 void calls_count_keys(struct calls *calls)
 {
-    struct engine *engine = begin_walk(calls, 0);
+    begin_walk(calls, 0, true);
     uint64_t count = 0;
     uint64_t expiring = 0;
     if (machine_count_keys(calls->evaluation->machine, &count, &expiring)) {
@@ -159,7 +190,7 @@ void calls_count_keys(struct calls *calls)
     } else {
         reply_error(&calls->reply, "ERR", "the number of keys is not known at the moment");
     }
-    end_walk(calls, engine);
+    end_walk(calls);
 }
 
 bool calls_walk_keys(struct calls *calls, const struct request *command, struct buf *reply)

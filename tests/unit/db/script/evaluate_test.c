@@ -146,6 +146,25 @@ TEST(a_script_that_scans_and_deletes_sees_its_own_writes_at_every_cursor)
     scripted_close(&s);
 }
 
+/* Copying all earlier writes for each page would exceed the limit on steps. */
+TEST(each_walk_of_a_script_pays_only_for_the_writes_since_the_last_one)
+{
+    struct scripted s;
+    scripted_open(&s);
+    bench_use_trees(&s.bench);
+    sandbox_free(s.sandbox);
+    s.sandbox = sandbox_new(&(struct script_limits){.time_ms = 30, .memory = (size_t)1 << 22});
+    EXPECT(says(&s, "for i = 1, 2000 do redis.call('set', i, 1, 'ex', 999) end return 1", ":1"));
+    EXPECT(says(&s,
+                "local cursor = 0 repeat local page = redis.call('scan', cursor, 'count', 2) "
+                "cursor = page[1] redis.call('del', '', unpack(page[2])) until cursor == '0' "
+                "local function seen() return #redis.call('keys', '*') .. redis.call('dbsize') end "
+                "local text = seen() redis.call('mset', 'a', 1, 'b', 1) text = text .. seen() "
+                "redis.call('flushdb') redis.call('set', 'c', 1) return text .. seen()",
+                "002211"));
+    scripted_close(&s);
+}
+
 static bool share_a_slot(void *context, struct bytes key, struct bytes other)
 {
     (void)context;
@@ -304,6 +323,7 @@ TEST(copying_what_a_script_computed_equals_executing_its_entry)
 }
 
 TEST_MAIN(CASE(a_script_that_scans_and_deletes_sees_its_own_writes_at_every_cursor),
+          CASE(each_walk_of_a_script_pays_only_for_the_writes_since_the_last_one),
           CASE(copying_what_a_script_computed_equals_executing_its_entry),
           CASE(the_entry_repeats_the_writes_and_holds_neither_script_nor_reads),
           CASE(an_entry_does_nothing_at_another_place_time_or_state),
