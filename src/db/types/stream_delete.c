@@ -6,6 +6,9 @@
 #include "db/parse.h"
 #include "db/types/stream_group.h"
 
+#define EXACT_MATCHES 100
+#define GALLOP_FACTOR 16
+
 /* The reply for one id. */
 enum outcome { OUTCOME_NOT_FOUND = -1, OUTCOME_DELETED = 1, OUTCOME_KEPT = 2 };
 
@@ -86,26 +89,45 @@ static uint64_t count_up_to(struct stream *stream, stream_id id)
     return stream_length(stream) - (later.end - later.from);
 }
 
-/* How many consecutive entries from the start of `ranks` match the ids at the start of `run`. */
-static uint64_t count_matching(struct stream *stream,
+/* How many consecutive entries from the start of `ranks` match the ids at the start of `run`.
+ *
+ * A pending id above `max_deleted_id` has its entry, so there a match proves that all before it
+ * match, and the search gallops. An approximate trim gallops through any long run. It may then
+ * overlook one acknowledged entry for each that was deleted while pending. */
+static uint64_t count_matching(struct group_walk walk,
                                struct stream_ranks ranks,
                                const struct pending_run *run,
-                               struct work *work)
+                               bool is_approximate)
 {
+    struct stream *stream = walk.stream;
     struct stream_pending pending;
     struct stream_entry entry;
     uint64_t count = 0;
-    while (ranks.from + count < ranks.end && stream_pending_at(stream, run, count, &pending) &&
-           stream_entry_at(stream, ranks.from + count, &entry) &&
-           work_read(work, WORK_LOOKUP, entry.fields.size) && entry.id == pending.id) {
-        count++;
+    uint64_t end = min_u64(ranks.end - ranks.from, pending_run_count(run));
+    bool is_bounded = false; /* A mismatch was found at `end`. */
+    for (uint64_t step = 1; count < end;) {
+        const uint64_t at = min_u64(count + step, end) - 1;
+        if (stream_pending_at(stream, run, at, &pending) &&
+            stream_entry_at(stream, ranks.from + at, &entry) &&
+            work_read(walk.work, WORK_LOOKUP, entry.fields.size) && entry.id == pending.id) {
+            count = at + 1;
+            const bool may_skip = entry.id >= stream->state.max_deleted_id ||
+                                  (is_approximate && count >= EXACT_MATCHES);
+            step = may_skip ? count * GALLOP_FACTOR : 1;
+        } else {
+            end = at;
+            is_bounded = true;
+        }
+        step = is_bounded ? (end - count + 1) / 2 : step;
     }
     return count;
 }
 
 /* Returns a prefix of `ranks` that no group has pending. If the first entry is pending, returns an
  * empty range behind it, where the search goes on. */
-static struct stream_ranks next_acknowledged(struct group_walk walk, struct stream_ranks ranks)
+static struct stream_ranks next_acknowledged(struct group_walk walk,
+                                             struct stream_ranks ranks,
+                                             bool is_approximate)
 {
     struct stream *stream = walk.stream;
     struct stream_entry first;
@@ -122,7 +144,7 @@ static struct stream_ranks next_acknowledged(struct group_walk walk, struct stre
             continue;
         }
         if (pending.id == first.id) {
-            const uint64_t next = ranks.from + count_matching(stream, ranks, &run, walk.work);
+            const uint64_t next = ranks.from + count_matching(walk, ranks, &run, is_approximate);
             return (struct stream_ranks){next, next};
         }
         last_id = pending.id <= last_id ? pending.id - 1 : last_id;
@@ -135,6 +157,7 @@ static struct stream_ranks next_acknowledged(struct group_walk walk, struct stre
 uint64_t stream_remove_acknowledged(struct stream *stream,
                                     uint64_t candidates,
                                     uint64_t count_max,
+                                    bool is_approximate,
                                     struct work *work)
 {
     const struct group_walk groups = walk_groups(stream, work);
@@ -146,7 +169,7 @@ uint64_t stream_remove_acknowledged(struct stream *stream,
     struct stream_ranks left = {0, min_u64(candidates, count_up_to(stream, read_by_all))};
     uint64_t removed = 0;
     while (left.from < left.end && removed < count_max && work_read(work, WORK_ROW, 0)) {
-        const struct stream_ranks found = next_acknowledged(groups, left);
+        const struct stream_ranks found = next_acknowledged(groups, left, is_approximate);
         const uint64_t count = min_u64(found.end - found.from, count_max - removed);
         if (count > 0) {
             tree_remove_range(&stream->collection.trees[STREAM_ENTRIES], found.from,

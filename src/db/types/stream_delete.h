@@ -20,10 +20,11 @@ bool delete_policy_take(struct bytes word, enum delete_policy *policy);
 /* Removes the oldest `count` entries from the pending entries of all groups. */
 void stream_unreference_oldest(struct stream *stream, uint64_t count, struct work *work);
 /* Among the oldest `candidates` entries, removes up to `count_max` that every group has read and
- * acknowledged, oldest first. Returns how many. */
+ * acknowledged, oldest first. Returns how many. An approximate trim may leave some. */
 uint64_t stream_remove_acknowledged(struct stream *stream,
                                     uint64_t candidates,
                                     uint64_t count_max,
+                                    bool is_approximate,
                                     struct work *work);
 
 /* If `work` is spent, discards the stream's changes, replaces the reply from `start` on by TOOBIG,

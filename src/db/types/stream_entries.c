@@ -115,7 +115,7 @@ static uint64_t remove_excess(struct stream *stream,
     if (trim->policy == DELETE_ACKED) {
         /* MAXLEN removes newer entries in place of those that must stay. */
         const uint64_t candidates = trim->by == TRIM_BY_ID ? excess : stream_length(stream);
-        return stream_remove_acknowledged(stream, candidates, count, work);
+        return stream_remove_acknowledged(stream, candidates, count, trim->is_approximate, work);
     }
     if (trim->policy == DELETE_DELREF) {
         stream_unreference_oldest(stream, count, work);

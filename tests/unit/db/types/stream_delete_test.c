@@ -88,6 +88,30 @@ TEST(bad_arguments_and_options_before_version_5_never_become_a_request)
     bench_close(&bench);
 }
 
+TEST(a_trim_finds_one_acknowledged_entry_anywhere_among_many_pending_ones)
+{
+    enum { COUNT = 300 };
+    struct bench bench;
+    bench_open(&bench);
+    bench_use_trees(&bench);
+    for (int i = 1; i <= COUNT; i++) {
+        (void)line_format(&bench, "XADD s %d f v", i);
+    }
+    (void)line_run(&bench, "XGROUP CREATE s g 0");
+    (void)line_run(&bench, "XREADGROUP GROUP g c STREAMS s >");
+    for (int i = 1; i <= COUNT; i++) {
+        const int id = i * 7 % COUNT + 1;
+        if (i == COUNT / 2) { /* It stays pending, so the ranks behind it differ by one. */
+            (void)line_format(&bench, "XDEL s %d", id);
+            continue;
+        }
+        (void)line_format(&bench, "XACK s g %d", id);
+        EXPECT(line_says(&bench, RESP2, "XTRIM s MAXLEN 0 ACKED", ":1"));
+    }
+    EXPECT(line_says(&bench, RESP2, "XLEN s", ":0"));
+    bench_close(&bench);
+}
+
 TEST(a_trim_that_runs_out_of_work_changes_nothing)
 {
     struct bench bench;
@@ -104,4 +128,5 @@ TEST(a_trim_that_runs_out_of_work_changes_nothing)
 
 TEST_MAIN(CASE(each_policy_leaves_the_right_entries_and_references),
           CASE(bad_arguments_and_options_before_version_5_never_become_a_request),
+          CASE(a_trim_finds_one_acknowledged_entry_anywhere_among_many_pending_ones),
           CASE(a_trim_that_runs_out_of_work_changes_nothing))
