@@ -13,6 +13,9 @@ struct engine_snapshot {
     struct table_scans *scans;        /* Borrowed. */
     uint64_t gaps_version;
     uint64_t gaps_below_version;
+    /* The gaps of its own rows, for when the table's sets describe a later state. */
+    struct gaps own_gaps;
+    struct gaps own_gaps_below;
     size_t user_count; /* Its maker, and iterators. */
 };
 
@@ -24,6 +27,7 @@ struct engine_iterator {
     struct gap_scan scan;
     struct gap_scan scan_below;
     struct buf below_until; /* Owned: the gap at which `of_below` ends; empty = it ends at `to`. */
+    uint64_t below_skipped; /* Deleted rows that `of_below` crossed to reach its key. */
     bool below_has_key;
     bool below_is_used; /* Its key has had its turn. It moves on late: `key` may borrow from it. */
     struct bytes key;
@@ -53,6 +57,7 @@ static void count_skipped_below(struct engine_iterator *iterator)
 {
     if (iterator->below->iterator_take_skipped != NULL) {
         const uint64_t skipped = iterator->below->iterator_take_skipped(iterator->of_below);
+        iterator->below_skipped += skipped;
         iterator->scan_below.skipped += skipped;
         iterator->snapshot->scans->skipped += skipped;
     }
@@ -151,6 +156,7 @@ static bool step(struct engine_iterator *iterator, bool *out_is_live)
 {
     const struct engine_ops *below = iterator->below;
     if (iterator->below_is_used) {
+        iterator->below_skipped = 0;
         iterator->below_has_key = next_below(iterator);
         if (!iterator->below_has_key && below->iterator_error(iterator->of_below) != Q_OK) {
             return false;
@@ -232,6 +238,8 @@ void table_snapshot_free(struct engine_snapshot *snapshot)
     for (size_t i = 0; i < snapshot->layer_count; i++) {
         memtable_release(snapshot->layers[i]);
     }
+    gaps_clear(&snapshot->own_gaps);
+    gaps_clear(&snapshot->own_gaps_below);
     heap_free(snapshot);
 }
 
@@ -253,6 +261,15 @@ int table_snapshot_get(const struct engine_snapshot *snapshot,
     return engine_get_at(snapshot->below, snapshot->of_below, key, out_value);
 }
 
+static struct gap_scan choose_gaps(struct gaps *shared, uint64_t version, struct gaps *own)
+{
+    if (version == shared->version || version == UINT64_MAX) {
+        return (struct gap_scan){.gaps = shared, .version = version};
+    }
+    own->rows_min = shared->rows_min;
+    return (struct gap_scan){.gaps = own, .version = own->version};
+}
+
 struct engine_iterator *table_iterator_new(struct engine_snapshot *snapshot,
                                            struct bytes from,
                                            struct bytes to)
@@ -265,10 +282,10 @@ struct engine_iterator *table_iterator_new(struct engine_snapshot *snapshot,
         memcpy(iterator->to, to.data, to.size);
     }
     iterator->below = snapshot->below->ops;
-    iterator->scan =
-        (struct gap_scan){.gaps = &snapshot->scans->gaps, .version = snapshot->gaps_version};
-    iterator->scan_below = (struct gap_scan){.gaps = &snapshot->scans->gaps_below,
-                                             .version = snapshot->gaps_below_version};
+    struct table_scans *scans = snapshot->scans;
+    iterator->scan = choose_gaps(&scans->gaps, snapshot->gaps_version, &snapshot->own_gaps);
+    iterator->scan_below =
+        choose_gaps(&scans->gaps_below, snapshot->gaps_below_version, &snapshot->own_gaps_below);
     gap_scan_restart(&iterator->scan, from);
     const struct bytes gap_end = gap_scan_jump(&iterator->scan, from);
     seek(iterator, gap_end.size > 0 ? gap_end : from);
@@ -289,7 +306,8 @@ bool table_iterator_next(struct engine_iterator *iterator)
         if (gap_end.size > 0) {
             seek(iterator, gap_end);
         } else {
-            iterator->scan.skipped++;
+            /* A few deletions in the layers may join many short runs of them below. */
+            iterator->scan.skipped += 1 + (iterator->below_is_used ? iterator->below_skipped : 0);
         }
     }
     if (table_iterator_error(iterator) == Q_OK) {

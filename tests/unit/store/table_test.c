@@ -301,6 +301,43 @@ TEST(deleted_rows_in_rocksdb_are_crossed_once_although_new_keys_come_before_them
     temporary_directory_remove(&real.directory);
 }
 
+TEST(partly_flushed_deletions_are_crossed_once_also_in_an_old_snapshot)
+{
+    struct real real;
+    temporary_directory_make(&real.directory);
+    real_open(&real);
+    struct engine_snapshot *keeps_tombstones = real.rocks->ops->snapshot_new(real.rocks);
+    for (uint64_t i = 0; i < KEYS; i++) {
+        delete_key(real.table, i);
+        REQUIRE(i % 100 != 99 || put(real.table, i, i) == Q_OK);
+    }
+    REQUIRE(real.table->ops->flush(real.table, true) == Q_OK);
+    struct bench bench = {0};
+    struct engine *table =
+        table_new(real.rocks, &(struct table_options){.memory_max = MEMORY,
+                                                      .flusher = {&bench, start, finish}});
+    for (uint64_t i = 99; i < KEYS; i += 100) {
+        delete_key(table, i);
+    }
+    EXPECT(first_value(table, 0) == 0 && first_value(table, 0) == 0);
+    EXPECT(table_stats(table).skipped == KEYS);
+
+    struct engine_snapshot *snapshot = table->ops->snapshot_new(table);
+    REQUIRE(put(table, 7, 7) == Q_OK);
+    for (int i = 0; i < 3; i++) {
+        struct engine_iterator *old =
+            table->ops->iterator_new(table, snapshot, bytes_of_text("0"), bytes_of_text("z"));
+        EXPECT(!table->ops->iterator_next(old));
+        table->ops->iterator_free(old);
+    }
+    EXPECT(table_stats(table).skipped == (uint64_t)2 * KEYS && first_value(table, 0) == 7);
+    table->ops->snapshot_free(table, snapshot);
+    table->ops->close(table);
+    real.rocks->ops->snapshot_free(real.rocks, keeps_tombstones);
+    real_close(&real);
+    temporary_directory_remove(&real.directory);
+}
+
 TEST(a_gap_that_is_found_during_a_flush_hides_no_row_of_an_older_snapshot)
 {
     struct real real;
@@ -593,6 +630,7 @@ TEST_MAIN(CASE(several_writes_after_a_check_for_a_stall_do_not_wait_for_the_flus
           CASE(they_are_so_over_rocksdb_with_a_thread_that_flushes_and_over_restarts),
           CASE(draining_a_queue_steps_over_each_deleted_row_once),
           CASE(deleted_rows_in_rocksdb_are_crossed_once_although_new_keys_come_before_them),
+          CASE(partly_flushed_deletions_are_crossed_once_also_in_an_old_snapshot),
           CASE(a_gap_that_is_found_during_a_flush_hides_no_row_of_an_older_snapshot),
           CASE(no_gap_hides_rows_that_are_given_to_the_engine_below),
           CASE(a_flush_does_not_write_over_the_file_that_a_crash_left_with_two_names),
