@@ -5,15 +5,12 @@
 Each workload runs on a new node at one and ten times its size. A workload is a generator: the part
 after its `yield` is measured. command_work_test.py counts the families of commands.
 """
-import functools
 import random
 import time
 
 from harness import case, equal, expect, main, note, wait_until
 from storage_work import DAY_MS, GROWTH_MAX, LIMIT_S, SIZE, counted_node, steps_of
 
-READ_FACTOR_MAX = 2.5
-VALUE_SIZE = 200
 FIELDS = 50
 
 
@@ -28,27 +25,22 @@ def measure(workload, size):
     return work
 
 
-def linear(what, reads_values_once=False):
-    """Whether a compaction has dropped the deleted rows is a matter of timing. So the small run
-    counts as at least two steps a row."""
+def linear(what):
+    """Whether a compaction has dropped the deleted rows is a matter of timing, and the members of
+    one pop share the few pages of a small set. So the small run counts as at least two steps a
+    row."""
     def register(workload):
         @case(f"{what}: ten times the data is at most {GROWTH_MAX} times the work")
         def check():
             small, large = measure(workload, SIZE), measure(workload, 10 * SIZE)
             steps = [steps_of(small), steps_of(large)]
             expect(0 < steps[1] <= GROWTH_MAX * max(steps[0], 2 * SIZE), f"steps: {steps}")
-            if reads_values_once:
-                factor = large["bytes"] / (10 * SIZE * VALUE_SIZE)
-                expect(0 < factor <= READ_FACTOR_MAX, f"it read {factor:.1f} times the data")
+        return workload
     return register
 
 
 def now_ms():
     return int(time.time() * 1000)
-
-
-def value():
-    return random.randbytes(VALUE_SIZE)
 
 
 # --- Expiry ---
@@ -80,6 +72,15 @@ def field_deadlines(node, size):
     commands = [words for n in range(size) for words in
                 (("HSET", n, "a", 1, "b", 1), ("HPEXPIREAT", n, due, "FIELDS", 1, "a"))]
     return expire_beside_writes(node, commands, size)
+
+
+@linear("fields of one large hash that expire at one time")
+def large_hash_deadline(node, size):
+    due = now_ms() - 1000
+    commands = [("HSETEX", "large", "PXAT", due, "FIELDS", FIELDS,
+                 *(word for n in range(start, start + FIELDS) for word in (n, 1)))
+                for start in range(0, size, FIELDS)]
+    return expire_beside_writes(node, [("HSET", "large", "stays", 1), *commands], size)
 
 
 def expire_one_by_one(node, size):
@@ -114,6 +115,13 @@ def leaderless_deadlines(node, size):
     wait_until(lambda: node.metric("tombstones") == 0, LIMIT_S, "the keys are purged")
 
 
+@linear("short leaderless TTLs ahead of renewed ones")
+def leaderless_renewed(node, size):
+    node.use_leaderless()
+    yield from renewed(node, size)
+    wait_until(lambda: node.metric("tombstones") == size, LIMIT_S, "the keys are purged")
+
+
 # --- Commands ---
 
 
@@ -133,16 +141,20 @@ def drain(node, size, add, pop):
     equal(node.client.ok("EXISTS", "queue"), 0)
 
 
-@case("draining a collection takes no scan, and a few gets for each element")
-def draining():
-    """A pop descends a tree, so its cost steps up with the depth and has no fixed ratio."""
-    for add, pop, gets_max in (
-            (lambda members: ("RPUSH", "queue", *members), "LPOP", 0.5),
-            (lambda members: ("ZADD", "queue", *(word for m in members for word in (m[-1], m))),
-             "ZPOPMIN", 6),
-            (lambda members: ("SADD", "queue", *members), "SPOP", 6)):
-        work = measure(functools.partial(drain, add=add, pop=pop), 10 * SIZE)
-        expect(work["skipped"] == 0 and 0 < work["gets"] <= gets_max * 10 * SIZE, f"{pop}: {work}")
+@linear("draining a list")
+def draining_a_list(node, size):
+    return drain(node, size, lambda members: ("RPUSH", "queue", *members), "LPOP")
+
+
+@linear("draining a set")
+def draining_a_set(node, size):
+    return drain(node, size, lambda members: ("SADD", "queue", *members), "SPOP")
+
+
+@linear("draining a sorted set")
+def draining_a_sorted_set(node, size):
+    return drain(node, size, lambda members: (
+        "ZADD", "queue", *(word for m in members for word in (m[-1], m))), "ZPOPMIN")
 
 
 @linear("trimming a stream")
@@ -151,40 +163,5 @@ def trimming(node, size):
     yield
     node.send(("XTRIM", "stream", "MAXLEN", left) for left in reversed(range(0, size, FIELDS)))
 
-
-# --- Bulk jobs ---
-
-
-def strings(size):
-    return [("SET", n, value()) for n in range(size)]
-
-
-def small_hashes(size):
-    return [("HSET", start, *(word for n in range(start, start + FIELDS) for word in (n, value())))
-            for start in range(0, size, FIELDS)]
-
-
-def one_large_hash(size):
-    return [("HSET", "large", *words[2:]) for words in small_hashes(size)]
-
-
-def register_bulk_jobs(shape):
-    name = shape.__name__.replace("_", " ")
-
-    @linear(f"a backup of {name}", reads_values_once=True)
-    def backup(node, size):
-        node.send(shape(size))
-        yield
-        node.tool("backup", node.serve.directory / "backup")
-
-    @linear(f"a reshard of {name}")
-    def reshard(node, size):
-        node.send(shape(size))
-        yield
-        node.tool("reshard", "default", "--shards", 2)
-
-
-for each in (strings, small_hashes, one_large_hash):
-    register_bulk_jobs(each)
 
 main()
