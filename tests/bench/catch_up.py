@@ -30,12 +30,14 @@ import time
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path.insert(0, str(ROOT / "tests" / "e2e"))
 from harness import Error, Skip, equal, expect, temporary_directory, wait_until  # noqa: E402
-from limited_cluster import KEYSPACE, Client, Data, LimitedCluster, SteadyWrites  # noqa: E402
+from limited_cluster import (KEYSPACE, Client, Data, HashData, LimitedCluster,  # noqa: E402
+                             SteadyWrites)
 
 MB, MIB, MBIT = 10**6, 1 << 20, 125_000
 MEMORY_MIB = 256
 SCENARIOS = ("restart", "replace", "interrupt", "reshard", "restore", "large")
 ENGINES = ("raft", "leaderless")
+SHAPES = {"strings": Data, "hashes": HashData}
 FAILURES = (AssertionError, OSError, EOFError)
 
 
@@ -127,7 +129,7 @@ class Scenarios:
 
     def __init__(self, options, table, cluster, size):
         self.options, self.table, self.cluster = options, table, cluster
-        self.data = Data(size, options.value_size)
+        self.data = SHAPES[options.shape](size, options.value_size)
         self.rate = options.mbit * MBIT
         self.limit_s = options.limit_s or 120 + 4 * options.cut_s + 10 * size / self.rate
 
@@ -308,7 +310,7 @@ def reported(options, table, cluster):
 def run_size(options, table, engine, gigabytes):
     """Returns the CPU seconds of each scenario that has ended."""
     cpu_s = {}
-    table.subject = subject = f"{engine}, {gigabytes:g} GB"
+    table.subject = subject = f"{engine}, {gigabytes:g} GB of {options.shape}"
     # The default rate of snapshots is below that of a fast link.
     flags = ["--background-rate", max(32 * MIB, options.mbit * MBIT)]
     cluster = LimitedCluster(engine, f"{MEMORY_MIB}M", options.round_trip_ms, flags)
@@ -348,6 +350,7 @@ def main():
     add("--round-trip-ms", 0, "between nodes; a delay costs CPU and slows the load", type=int)
     add("--engines", ENGINES, "to run", choices=ENGINES, nargs="+")
     add("--scenarios", SCENARIOS, "to run, always in this order", choices=SCENARIOS, nargs="+")
+    add("--shape", "strings", "of the values; a hash has fields of 512 bytes", choices=SHAPES)
     add("--value-size", 16384, "in bytes", type=int)
     add("--down-s", 10, "how long a restarted node is down", type=float)
     add("--cut-s", 30, "length of each cut", type=float)

@@ -225,8 +225,14 @@ class Data:
         start = (index * (self.value_size + 1) + version * 7_368_787) % (32 << 20)
         return self.noise[start:start + self.value_size]
 
+    def command(self, index, version):
+        return "SET", self.key(index), self.value(index, version)
+
+    def read(self, client, level, index):
+        return client.ok("Q.WITH", "LEVEL", level, "GET", self.key(index))
+
     def commands(self, indexes, version):
-        return b"".join(encode("SET", self.key(i), self.value(i, version)) for i in indexes)
+        return b"".join(encode(*self.command(index, version)) for index in indexes)
 
     def load(self, cluster):
         """Writes the keys in the order in which they are stored, which spares compactions. This can
@@ -246,8 +252,8 @@ class Data:
                         equal(reply, "OK", f"loading key {index}")
                 unanswered = indexes
             for index in late:
-                wait_until(lambda: client.command("SET", self.key(index), self.value(index, 0))
-                           == "OK", LIMIT_S, f"key {index} is loaded")
+                wait_until(lambda: client.command(*self.command(index, 0)) == "OK", LIMIT_S,
+                           f"key {index} is loaded")
         return len(late)
 
     def verify(self, cluster, node, count=1000):
@@ -257,9 +263,26 @@ class Data:
         cluster.wait_caught_up(node)
         with Client(cluster, node) as client:
             for index in random.sample(known, min(count, len(known))):
-                value = client.ok("Q.WITH", "LEVEL", level, "GET", self.key(index))
+                value = self.read(client, level, index)
                 expect(value == self.value(index, self.versions[index]),
                        f"node {node} has a wrong value for key {index}")
+
+
+class HashData(Data):
+    """Each value is a hash, cut into fields of 512 bytes."""
+    FIELD_SIZE = 512
+
+    def fields(self):
+        return range(0, self.value_size, self.FIELD_SIZE)
+
+    def command(self, index, version):
+        value = self.value(index, version)
+        return "HMSET", self.key(index), *(
+            word for at in self.fields() for word in (at, value[at:at + self.FIELD_SIZE]))
+
+    def read(self, client, level, index):
+        parts = client.ok("Q.WITH", "LEVEL", level, "HMGET", self.key(index), *self.fields())
+        return b"".join(part or b"" for part in parts)
 
 
 class SteadyWrites:

@@ -30,9 +30,10 @@ def disk_share(node):
     return float(found[1]) if found else 1
 
 
-def write_beside_compaction(node, flush_mib):
+def write_beside_compaction(node, flush_mib, watch_s=LIMIT_S):
     """Starts the node, and fills it until the flush begins that will cause a compaction. Then
-    throttles the disk, and sends INCRs until that compaction has deleted its input."""
+    throttles the disk, and sends INCRs until that compaction has deleted its input, or for
+    `watch_s`."""
     switch, database = node.directory / "slow", node.data_directory(1) / "db"
     node.start(1, {**preload(SOURCE, node.directory), "SLOW_DISK_FILE": str(switch),
                    "SLOW_DISK_RATE": str(RATE)}, table_memory=f"{4 * flush_mib}M",
@@ -55,7 +56,7 @@ def write_beside_compaction(node, flush_mib):
         while not is_flushing() and len(list(database.glob("*.sst"))) == len(inputs):
             write_value()
         waits_s, shares, began = [], [], time.monotonic()
-        while max(inputs).exists():
+        while max(inputs).exists() and time.monotonic() < began + watch_s:
             expect(time.monotonic() < end, "the compaction did not end")
             sent = time.monotonic()
             equal(client.ok("INCR", "counter"), len(waits_s) + 1)
