@@ -152,6 +152,10 @@ Q_FLATTEN Q_NOINLINE static void propose(struct router *router,
     if (!admission_takes_write(router, request) || !fits_in_memory(router, replica, request)) {
         return;
     }
+    if (op_has(request->request.op, COMMAND_LOCKS | COMMAND_MOVES_KEYS) &&
+        !lock_gate_admits(router, replica, request)) {
+        return;
+    }
     if (op_takes_keys(request->request.op)) {
         blocking_keys_arrive(router, replica);
         /* Keys that have expired where they come from must not come back here. */

@@ -6,6 +6,7 @@
 #include "base/list.h"
 #include "core/hlc/hlc.h"
 #include "core/raft/raft.h"
+#include "node/router/cross_shard/lock_gate.h"
 
 /* Ids remembered per peer, to recognise a repeated FORWARD. */
 #define FORWARD_WINDOW 16384
@@ -69,7 +70,8 @@ struct router_replica {
 
     struct long_script *long_script; /* The write that holds the log, or NULL. */
     bool has_sent_back;              /* Forwarded writes were sent back because of it. */
-    uint64_t long_script_at_ms;      /* The next one does not start before. */
+    struct lock_gate lock_gate;
+    uint64_t long_script_at_ms; /* The next one does not start before. */
 };
 
 #endif

@@ -7,6 +7,7 @@
 #include "db/cross_shard/locks.h"
 #include "db/machine/copy_format.h"
 #include "node/context/context.h"
+#include "node/control/rebalance/lock_drain.h"
 #include "node/control/rebalance/private.h"
 #include "node/control/state.h"
 #include "node/raft/groups.h"
@@ -79,6 +80,7 @@ struct round_trip {
 struct copy_sender {
     struct control *control;
     struct replica *replica;
+    const struct lock_drain *drain;
     struct slot_copy *copy; /* Owned; NULL between two ranges. */
     struct copy_head head;
     struct stream *streams; /* Owned: by target. */
@@ -311,7 +313,8 @@ static bool limit_writes(struct copy_sender *sender, bool is_frozen)
 {
     const struct slot_copy_status *status = slot_copy_status(sender->copy);
     const bool is_limited =
-        !is_frozen && now_of(sender) < sender->progress_ms + HEARD_MS &&
+        !is_frozen && sender->drain->phase != DRAIN_BLOCKED &&
+        now_of(sender) < sender->progress_ms + HEARD_MS &&
         (has_resent(sender, 1) || status->dirty_count > SLOT_COPY_DIRTY_ROWS_MAX);
     const int64_t balance = (int64_t)status->produced - 2 * (int64_t)status->dirtied;
     if (!is_limited || balance > sender->balance_max) {
@@ -383,13 +386,14 @@ static void follow_logs(struct copy_sender *sender)
     const struct machine *machine = &sender->replica->machine;
     const struct handover *handover = &machine->handover;
     const uint16_t frozen_end = handover->frozen > handover->passed ? handover->frozen : 0;
+    const uint16_t end = frozen_end != 0 ? frozen_end : lock_drain_cut(sender->drain);
     const struct slot_copy_status *status = copy_sender_status(sender);
     if (status == NULL || machine->slot_copy != sender->copy || status->is_broken ||
         sender->is_lost || status->from != handover->passed ||
-        (frozen_end != 0 ? !status->is_end_final || status->end > frozen_end
-                         : now_of(sender) > sender->progress_ms + GIVE_UP_MS +
-                                                undelivered(sender) / BYTES_PER_MS_MIN)) {
-        begin(sender, frozen_end);
+        (end != 0 && (!status->is_end_final || status->end > end)) ||
+        (frozen_end == 0 && now_of(sender) > sender->progress_ms + GIVE_UP_MS +
+                                                 undelivered(sender) / BYTES_PER_MS_MIN)) {
+        begin(sender, end);
         return;
     }
     for (uint16_t i = 0; i < sender->stream_count; i++) {
@@ -427,11 +431,14 @@ static bool all_targets(const struct copy_sender *sender,
     return true;
 }
 
-struct copy_sender *copy_sender_new(struct control *control, struct replica *replica)
+struct copy_sender *copy_sender_new(struct control *control,
+                                    struct replica *replica,
+                                    const struct lock_drain *drain)
 {
     struct copy_sender *sender = heap_alloc(sizeof *sender);
     sender->control = control;
     sender->replica = replica;
+    sender->drain = drain;
     sender->part_size = replica->machine.purge_max > 0 ? TINY_PART_SIZE : PART_SIZE;
     sender->window = WINDOW_PARTS_MIN * sender->part_size;
     sender->stream_count = (uint16_t)replica->machine.handover.tables->after.shard_count;

@@ -16,6 +16,7 @@
 #include "db/machine/slot_copy.h"
 #include "node/parts.h"
 
+struct lock_drain;
 struct replica;
 
 enum copy_state {
@@ -25,8 +26,11 @@ enum copy_state {
     COPY_DELIVERED  /* The targets own the range. */
 };
 
-/* For the leader of a shard that takes part in a reshard. Each answer wakes resharding_turn. */
-struct copy_sender *copy_sender_new(struct control *control, struct replica *replica);
+/* For the leader of a shard that takes part in a reshard. Each answer wakes resharding_turn.
+ * `drain` is borrowed. */
+struct copy_sender *copy_sender_new(struct control *control,
+                                    struct replica *replica,
+                                    const struct lock_drain *drain);
 void copy_sender_free(struct copy_sender *sender);
 /* Goes on with the copy of the first slots that have not moved, or begins it. While `rests`, it
  * reads no rows unless clients are waiting for them. */

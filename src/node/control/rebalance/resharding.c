@@ -11,6 +11,7 @@
 #include "db/reply.h"
 #include "node/context/context.h"
 #include "node/control/rebalance/copy_sender.h"
+#include "node/control/rebalance/lock_drain.h"
 #include "node/control/rebalance/private.h"
 #include "node/control/state.h"
 #include "node/links/upgrade.h"
@@ -70,6 +71,7 @@ struct resharding_job {
     uint64_t size;                 /* Of all parts of the piece. */
     uint64_t began_ms;             /* 0 = no piece is under way. */
     uint64_t wait_until_ms;
+    struct lock_drain drain;
     /* From cluster version 4 on. */
     struct copy_sender *sender; /* Owned; NULL until the first copy. */
     struct cleaner cleaners[RESHARDING_CLEANERS_MAX];
@@ -145,6 +147,7 @@ void resharding_leave(struct control *control, struct replica *replica)
             router_cancel(control->router, &job->cleaners[i].request);
         }
     }
+    lock_drain_reset(&job->drain);
     copy_sender_free(job->sender);
     buf_deinit(&job->plan);
     buf_deinit(&job->part);
@@ -169,6 +172,7 @@ static void begin_job(struct control *control,
     struct resharding_job *job = heap_alloc(sizeof *job);
     job->control = control;
     job->replica = replica;
+    job->drain.replica = replica;
     if (keyspace != NULL) {
         job->reshard = keyspace->reshard;
         handover_plan(&job->plan, control->ctx->view.map, keyspace);
@@ -248,6 +252,7 @@ static void entry_applied(struct node_request *request, struct bytes reply)
     if (is_ok(reply) && job->replica->machine.handover.frozen == 0) {
         job->began_ms = 0; /* The entry has only unpacked request ids (db/machine/id_store.h). */
     }
+    lock_drain_reset(&job->drain);
     answered(job, is_ok(reply));
 }
 
@@ -444,7 +449,7 @@ static bool is_giving(const struct control *control)
 {
     for (size_t i = 0; i < groups_replica_count(control->groups); i++) {
         const struct resharding_job *job = groups_replica_at(control->groups, i)->resharding;
-        if (job == NULL) {
+        if (job == NULL || job->drain.phase == DRAIN_BLOCKED) {
             continue;
         }
         const uint64_t active_ms = copy_sender_status(job->sender) != NULL
@@ -460,15 +465,16 @@ static bool is_giving(const struct control *control)
 static void freeze(struct resharding_job *job, const struct cluster_keyspace *keyspace)
 {
     struct control *control = job->control;
-    if (reshard_pace_delays_freeze(control) || is_giving(control)) {
+    const bool is_draining = job->drain.phase != DRAIN_IDLE;
+    if (!is_draining && (reshard_pace_delays_freeze(control) || is_giving(control))) {
         job->wait_until_ms = control->ctx->now_ms + SOON_MS;
         return;
     }
     struct machine *machine = &job->replica->machine;
-    uint16_t end = 0;
-    const int err = handover_weigh(machine, PIECE_SIZE, VISITS_MAX, &end);
+    uint16_t end = is_draining ? job->drain.end : lock_drain_cut(&job->drain);
+    const int err = end == 0 ? handover_weigh(machine, PIECE_SIZE, VISITS_MAX, &end) : Q_OK;
     node_judge_read(control->ctx, err);
-    if (err == Q_OK && takers_are_there(job, keyspace, end)) {
+    if (err == Q_OK && lock_drain_step(&job->drain, end, takers_are_there(job, keyspace, end))) {
         job->began_ms = control->ctx->now_ms;
         write_entry(job, machine->handover.passed, end);
     }
@@ -578,25 +584,28 @@ static void copy_slots(struct resharding_job *job)
         job->began_ms = control->ctx->now_ms;
     }
     if (!is_frozen && copy_sender_status(job->sender) == NULL && is_giving(control)) {
+        lock_drain_reset(&job->drain);
         return;
     }
     if (job->sender == NULL) {
-        job->sender = copy_sender_new(control, job->replica);
+        job->sender = copy_sender_new(control, job->replica, &job->drain);
     }
     const bool rests = reshard_pace_is_resting(control, copy_sender_status(job->sender));
-    switch (copy_sender_step(job->sender, rests)) {
-    case COPY_WORKING: resharding_wake_at(control, control->ctx->now_ms); break;
-    case COPY_WAITING: break;
-    case COPY_CAUGHT_UP:
+    const enum copy_state state = copy_sender_step(job->sender, rests);
+    const struct slot_copy_status *status = copy_sender_status(job->sender);
+    if (is_frozen || status == NULL) {
+        lock_drain_reset(&job->drain);
+    } else if (lock_drain_step(&job->drain, status->end, state == COPY_CAUGHT_UP)) {
         job->began_ms = control->ctx->now_ms;
-        write_entry(job, handover->passed, copy_sender_status(job->sender)->end);
-        break;
-    case COPY_DELIVERED:
+        write_entry(job, handover->passed, status->end);
+    }
+    if (state == COPY_WORKING) {
+        resharding_wake_at(control, control->ctx->now_ms);
+    } else if (state == COPY_DELIVERED) {
         job->end = copy_sender_status(job->sender)->end;
         job->size = copy_sender_status(job->sender)->produced;
         copy_sender_reset(job->sender);
         pass(job);
-        break;
     }
 }
 
@@ -660,12 +669,16 @@ static void act(struct resharding_job *job, const struct cluster_keyspace *keysp
     const struct handover *handover = &job->replica->machine.handover;
     if (keyspace == NULL) {
         settle(job);
+    } else if (locks_hold_shard(&job->replica->machine)) {
+        /* The holder could not renew its lock once the shard takes part in the reshard. */
+        job->wait_until_ms = job->control->ctx->now_ms + SOON_MS;
     } else if (handover_job(handover) < keyspace->reshard) {
         write_entry(job, 0, 0);
     } else if (handover_job(handover) > keyspace->reshard) {
         job->wait_until_ms = job->control->ctx->now_ms + PAUSE_MS; /* The map is late. */
     } else if (handover->passed == handover->frozen && shard_clock_is_ahead(job->replica)) {
         /* It is rewound first, or its time would pass to the shards that take its keys. */
+        lock_drain_reset(&job->drain);
         job->wait_until_ms = job->control->ctx->now_ms + PAUSE_MS;
     } else if (!job->has_begun && handover->frozen > 0) {
         job->has_begun = true; /* Who led before has said so, or nothing would be frozen. */

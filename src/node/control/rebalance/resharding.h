@@ -5,7 +5,7 @@
  * two shards. So slots move in batches, each in four steps:
  *
  *   copy      the rows go to the target shards while writes continue (copy_sender.h)
- *   freeze    an entry in the source's log stops writes to those slots
+ *   freeze    an entry in the source's log stops writes to them, once unlocked (lock_drain.h)
  *   give      the last changes go to the targets; before cluster version 4, all rows do
  *   pass      an entry in the source's log gives the slots up, and their rows are deleted
  *

@@ -157,8 +157,9 @@ static void offer_to_give_up(struct coordination *transaction)
 {
     const struct transaction_order *order = &transaction->order;
     const bool is_unreached = transaction->verdict == VERDICT_UNREACHED;
-    const bool is_held_up =
-        is_unreached || transaction->verdict == VERDICT_WAIT || transaction->phase == PHASE_QUEUED;
+    const bool is_held_up = is_unreached || transaction->verdict == VERDICT_WAIT ||
+                            transaction->verdict == VERDICT_RESTART ||
+                            transaction->phase == PHASE_QUEUED;
     if (is_held_up && !transaction->may_be_decided && order->done != NULL &&
         order->gives_up != NULL &&
         order->gives_up(order->owner, is_unreached ? transaction->unreached : 0)) {

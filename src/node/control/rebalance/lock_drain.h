@@ -1,0 +1,43 @@
+/* Lets the transactions in a range of slots finish before a reshard freezes it.
+ *
+ * A freeze cannot be undone, and frozen keys move only once they are unlocked, so one long lock
+ * would stall the whole range. The leader therefore first stops new locks in the range
+ * (router/cross_shard/lock_gate.h). If a lock outlasts an election timeout, only its slot stays
+ * closed. Once the wait has taken as long as the copy did, the range is cut before that slot, which
+ * then moves alone. So overlapping long transactions cannot starve a reshard.
+ */
+#ifndef Q_NODE_CONTROL_REBALANCE_LOCK_DRAIN_H
+#define Q_NODE_CONTROL_REBALANCE_LOCK_DRAIN_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct replica;
+
+enum drain_phase {
+    DRAIN_IDLE,    /* All locks are admitted. */
+    DRAIN_RANGE,   /* The range admits no new locks. */
+    DRAIN_BLOCKED, /* One slot has a long lock, and admits no new ones. */
+    DRAIN_RELEASED /* That lock is gone. Its slot stays closed while the copy catches up. */
+};
+
+/* Zeroed but for `replica` = new. */
+struct lock_drain {
+    struct replica *replica; /* Borrowed: the leader of the source shard. */
+    enum drain_phase phase;
+    uint64_t until_ms;  /* When DRAIN_RANGE or DRAIN_RELEASED ends. */
+    uint64_t began_ms;  /* The first step for this range; 0 = there was none. */
+    uint64_t cut_at_ms; /* 0 = the range has not been blocked. */
+    uint16_t end;       /* Of the range, unless the phase is DRAIN_IDLE. */
+    uint16_t lone_end;  /* The slot before this one moves alone; 0 = none does. */
+};
+
+/* Call it at each step for the range from the first unmoved slot to `end`. `is_ready`: only locks
+ * can still delay its freeze. True: propose the freeze now, and reset the drain at its answer. */
+bool lock_drain_step(struct lock_drain *drain, uint16_t end, bool is_ready);
+/* Admits all locks again. A cut stays in force. */
+void lock_drain_reset(struct lock_drain *drain);
+/* Where a cut makes the current range end; 0 = there is none. */
+uint16_t lock_drain_cut(const struct lock_drain *drain);
+
+#endif
