@@ -61,7 +61,7 @@ struct raft_progress {
     bool is_released : 1;             /* The next append does not linger. */
     bool is_spare : 1;                /* What it acknowledged last had been committed without it. */
     bool is_read_spare : 1;           /* The last ReadIndex round was confirmed without it. */
-    bool probe_is_unacknowledged : 1; /* The entries of a probe may still be under way. */
+    bool probe_is_unacknowledged : 1; /* The entries of a probe have had no answer. */
     bool recently_active;             /* Heard since the last CheckQuorum. */
     bool heartbeat_due;               /* Collect sends it a heartbeat. */
     bool append_wanted; /* Collect sends it an append even when there is nothing new. */

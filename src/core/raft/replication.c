@@ -36,8 +36,9 @@ void raft_peer_unreachable(struct raft *raft, node_id peer)
         Q_MARK(RAFT_REPLICATE_BROKEN);
         raft_become_probe(raft, progress);
     }
+    /* After one probe with entries, the others are empty until the peer answers. Its address may
+     * belong to another node now, which drops each connection. */
     progress->probe_sent = false;
-    progress->probe_is_unacknowledged = false;
 }
 
 void raft_want_heartbeats(struct raft *raft)

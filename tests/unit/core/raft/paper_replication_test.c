@@ -521,6 +521,21 @@ TEST(a_probe_is_repeated_without_entries_until_it_is_known_to_be_lost)
     EXPECT(one_sent(&one, RAFT_MSG_APPEND, 2, 2)->last == 5);
 }
 
+TEST(a_peer_that_drops_each_connection_is_sent_entries_once)
+{
+    one_start_empty(&one, 3);
+    one_win_and_settle(&one);
+    (void)one_propose(&one, 980);
+    for (int i = 0; i < 3; i++) {
+        raft_peer_unreachable(&one.raft, 2);
+        one_collect(&one);
+        EXPECT(one_sent(&one, RAFT_MSG_APPEND, 2, 0)->message.entry_count == (i == 0 ? 1U : 0U));
+    }
+    one_ack(&one, 2, 1);
+    one_collect(&one);
+    EXPECT(one_sent(&one, RAFT_MSG_APPEND, 2, 0)->message.entry_count == 1);
+}
+
 TEST(heartbeats_that_overtake_a_full_window_do_not_open_it)
 {
     one_start_empty(&one, 3);
@@ -642,6 +657,7 @@ TEST_MAIN(CASE(an_append_that_does_not_fit_is_refused_with_a_hint),
           CASE(the_window_stops_at_its_limit_and_opens_by_acknowledgement),
           CASE(the_window_stops_at_its_limit_of_bytes),
           CASE(a_probe_is_repeated_without_entries_until_it_is_known_to_be_lost),
+          CASE(a_peer_that_drops_each_connection_is_sent_entries_once),
           CASE(heartbeats_that_overtake_a_full_window_do_not_open_it),
           CASE(a_rejection_empties_the_window),
           CASE(an_entry_larger_than_a_message_travels_alone),
