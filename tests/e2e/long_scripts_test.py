@@ -4,8 +4,10 @@
 import select
 import signal
 import time
+from concurrent.futures import ThreadPoolExecutor
 
-from harness import Resp, Serve, case, contains, encode, equal, main, wait_until
+from harness import (QUORATE, Resp, Serve, case, contains, encode, equal, main, new_directory, run,
+                     wait_until)
 
 WAIT_S = 120
 cluster = Serve(3, options=["--shards", "1", "--script-time-ms", "2500",
@@ -91,6 +93,20 @@ def killed():
             equal(select.select([writer.socket], [], [], 0)[0], [])
             kill(node % 4 + 1, looping)
             equal(writer.read(), node)
+
+
+@case("a write across shards and a backup wait for a loop in one shard", long_only=True)
+def across():
+    looping = start(1, "EVAL", "redis.call('incr', KEYS[1]) " + LOOP, 1, "a")
+    command = [QUORATE, "backup", new_directory() / "copy", "--http", f"127.0.0.1:{wide.http(2)}"]
+    with ThreadPoolExecutor(5) as pool:
+        backup = pool.submit(run, command, limit_s=WAIT_S)
+        writes = [pool.submit(ask, node, "MSET", "{a}m", 1, "{b}m", 1) for node in wide.all_nodes()]
+        time.sleep(20)  # Longer than five tries of a pause.
+        kill(2, looping)
+        equal([write.result() for write in writes], ["OK"] * 4)
+        code, _, errors = backup.result()
+        equal(code, 0, errors)
 
 
 @case("KILL ends functions, scripts across shards, and loops inside pcall, sort and patterns")

@@ -15,6 +15,9 @@
 /* For a source to hand over its frozen slots, which may hold a large collection. */
 #define PIECE_MS       (UINT64_C(10) * 60 * 1000)
 #define PIECE_PAUSE_MS 20
+/* For a long script or transaction to end. Each try holds up writes, so they are seconds apart. */
+#define BUSY_MS       120000
+#define BUSY_RETRY_MS 4000
 
 static bool is_leaderless(const json_t *keyspace)
 {
@@ -209,6 +212,18 @@ static bool needs_pause(const struct backup *backup, const json_t *keyspace)
            (cluster_number(keyspace, "shards") > 1 || cut_needs_share(keyspace));
 }
 
+static bool begin_pause(struct backup *backup, int64_t shard, struct cut_pause *out_pause)
+{
+    const uint64_t until_ms = clock_monotonic_ms() + BUSY_MS;
+    while (!cut_pause_begin(&backup->cuts, shard, 1U << backup->lost_pauses, out_pause)) {
+        if (!out_pause->is_busy || clock_monotonic_ms() >= until_ms || !backup_tick(backup)) {
+            return false;
+        }
+        (void)poll(NULL, 0, BUSY_RETRY_MS);
+    }
+    return true;
+}
+
 /* The shards of one keyspace follow each other in the list. */
 static int cut_keyspace(struct backup *backup, size_t *at)
 {
@@ -216,8 +231,17 @@ static int cut_keyspace(struct backup *backup, size_t *at)
     const bool pauses = needs_pause(backup, first->keyspace);
     struct cut_pause pause;
     /* Without the pause the cuts are of no use, but their errors name the cause. */
-    const bool is_paused =
-        pauses && cut_pause_begin(&backup->cuts, first->id, 1U << backup->lost_pauses, &pause);
+    const bool is_paused = pauses && begin_pause(backup, first->id, &pause);
+    if (!is_paused && backup->is_cancelled) {
+        return Q_EBUSY;
+    }
+    if (pauses && pause.is_busy) {
+        cluster_complain(&backup->request->client,
+                         "long scripts or transactions keep keyspace %s busy, so its writes cannot "
+                         "be paused: wait for them, or use SCRIPT KILL",
+                         json_string_value(json_object_get(first->keyspace, "name")));
+        return Q_EBUSY;
+    }
     int result = Q_OK;
     for (; result == Q_OK && *at < backup->shard_count &&
            backup->shards[*at].keyspace == first->keyspace;

@@ -447,13 +447,16 @@ int cut_read_table(const struct cut_client *cuts,
 static int ask_about_pause(const struct cut_client *cuts,
                            const char *method,
                            const struct cut_pause *pause,
-                           int64_t *out_number)
+                           int64_t *out_number,
+                           bool *out_is_busy)
 {
     struct cluster_client client = cluster_client_at(&cuts->client, pause->address);
     client.timeout_ms = cuts->pause_timeout_ms;
     json_t *answer = NULL;
     const int status = cluster_ask(&client, method, pause->path, NULL, &answer);
     *out_number = cluster_number(answer, "pause");
+    char scratch[24];
+    *out_is_busy = status == 503 && strcmp(cluster_field(answer, "error", scratch), "busy") == 0;
     json_decref(answer);
     return status;
 }
@@ -468,11 +471,12 @@ bool cut_pause_begin(struct cut_client *cuts,
     (void)snprintf(out_pause->path + size, sizeof out_pause->path - size, "?factor=%u", factor);
     int status = Q_EUNAVAILABLE;
     int64_t number = 0;
+    out_pause->is_busy = false;
     size_t left = locator_node_count(cuts->client.locator);
     do {
         (void)snprintf(out_pause->address, sizeof out_pause->address, "%s", cuts->client.http);
         if (is_of_cluster(cuts, out_pause->address)) {
-            status = ask_about_pause(cuts, "POST", out_pause, &number);
+            status = ask_about_pause(cuts, "POST", out_pause, &number, &out_pause->is_busy);
         }
     } while (status < 0 && --left > 0 && locator_fail_over(cuts->client.locator));
     (void)snprintf(out_pause->path + size, sizeof out_pause->path - size, "/%" PRId64, number);
@@ -482,5 +486,6 @@ bool cut_pause_begin(struct cut_client *cuts,
 bool cut_pause_end(const struct cut_client *cuts, const struct cut_pause *pause)
 {
     int64_t number = 0;
-    return ask_about_pause(cuts, "DELETE", pause, &number) == 200;
+    bool is_busy = false;
+    return ask_about_pause(cuts, "DELETE", pause, &number, &is_busy) == 200;
 }

@@ -93,6 +93,7 @@ int cut_read_table(const struct cut_client *cuts,
 struct cut_pause {
     char address[300]; /* Of the node that keeps it. */
     char path[96];
+    bool is_busy; /* It could not begin because of a long script or transaction. */
 };
 
 /* Of the keyspace of that shard, with `factor` times the usual limit. False: no node could begin

@@ -107,3 +107,29 @@ bool busy_holds_up_group(const struct groups *groups, group_id group)
     }
     return is_held_up;
 }
+
+bool busy_holds_up_leader(const struct groups *groups, group_id group)
+{
+    const struct node_context *ctx = groups->ctx;
+    const struct route *route = groups_route(groups, group);
+    if (route == NULL || route->is_leaderless) {
+        return false;
+    }
+    const node_id reported = route->hint != NODE_NONE ? route->hint : route->announced;
+    const node_id leader = route->replica != NULL ? route->replica->raft.leader : reported;
+    if (leader == NODE_NONE) {
+        return false;
+    }
+    const struct peer *peer = links_peer(groups->links, leader);
+    return leader == ctx->self ? ctx->now_ms < ctx->busy_until_ms
+                               : peer != NULL && ctx->now_ms < peer->busy_until_ms;
+}
+
+bool busy_holds_up_any_node(const struct groups *groups)
+{
+    bool is_held_up = groups->ctx->now_ms < groups->ctx->busy_until_ms;
+    for (size_t i = 0; i < links_peer_count(groups->links); i++) {
+        is_held_up |= groups->ctx->now_ms < links_peer_at(groups->links, i)->busy_until_ms;
+    }
+    return is_held_up;
+}

@@ -25,5 +25,8 @@ void node_was_busy(struct groups *groups);
 void busy_receive(struct groups *groups, node_id from, struct reader *r);
 /* Whether a replica of the Raft group is held up, here or elsewhere, or was a moment ago. */
 bool busy_holds_up_group(const struct groups *groups, group_id group);
+/* Whether the group has a known leader, and that node is busy. The group is then slow, not down. */
+bool busy_holds_up_leader(const struct groups *groups, group_id group);
+bool busy_holds_up_any_node(const struct groups *groups);
 
 #endif

@@ -108,6 +108,9 @@ bool request_append(struct router *router,
  * because the lock of a dead coordinator can outlast the first. An explicit timeout is not
  * extended. */
 void request_wait_for_pause(struct router *router, struct node_request *request);
+/* Extends the deadline of a request that waits for a busy node (raft/busy.h), unless its timeout is
+ * explicit or it has waited for as long as a script can take. Returns the ms that were added. */
+uint32_t request_wait_for_busy_node(struct router *router, struct node_request *request);
 /* The request has moved up in a queue for a lock. It gets at least half a request timeout from now,
  * unless its timeout is explicit. Returns the ms that were added. */
 uint32_t request_advance_in_queue(struct router *router, struct node_request *request);

@@ -28,7 +28,8 @@
 static void doubt_hint(struct groups *groups, const struct node_request *request)
 {
     struct route *route = groups_route(groups, request->group);
-    if (request->state == REQUEST_FORWARDED && route->hint == request->forwarded_to) {
+    if (request->state == REQUEST_FORWARDED && route->hint == request->forwarded_to &&
+        !busy_holds_up_leader(groups, request->group)) {
         route->hint = NODE_NONE;
     }
 }
@@ -73,16 +74,28 @@ uint32_t request_advance_in_queue(struct router *router, struct node_request *re
 
 /* A long script or command holds up its own request and all behind it. They wait, as in Redis, for
  * as long as a script and its writes can take with half a core. A caller's own timeout stays. */
+uint32_t request_wait_for_busy_node(struct router *router, struct node_request *request)
+{
+    if ((request->timeout_ms > 0 && !request_is_remote(request)) ||
+        request->extended_ms >= 4 * scripting_time_limit_ms(router->ctx)) {
+        return 0;
+    }
+    extend_deadline(router, request);
+    return EXTENSION_MS;
+}
+
+/* Coordinators and reshards repeat their entries after their own timeouts. The earlier copies would
+ * pile up at a leader that kept them. */
 static bool waits_for_busy_node(struct router *router, struct node_request *request)
 {
     const enum op op = request->request.op;
-    if ((request->timeout_ms > 0 && !request_is_remote(request)) || op_has(op, COMMAND_POLLS) ||
-        request->extended_ms >= 4 * scripting_time_limit_ms(router->ctx) ||
-        !busy_holds_up_group(router->groups, request->group)) {
-        return false;
-    }
-    extend_deadline(router, request);
-    return true;
+    /* The earlier commands of its connection may be waiting for any shard. */
+    const bool is_held_up = request->state == REQUEST_HELD
+                                ? busy_holds_up_any_node(router->groups)
+                                : busy_holds_up_group(router->groups, request->group);
+    return !op_has(op, COMMAND_POLLS | COMMAND_LOCKS | COMMAND_UNLOCKS) && op != OP_DECIDE &&
+           op != OP_STAGE_PAGES && !op_takes_keys(op) && is_held_up &&
+           request_wait_for_busy_node(router, request) > 0;
 }
 
 static bool has_transfer_time_left(const struct node_request *request)
@@ -117,6 +130,13 @@ static void end_poll(struct router *router, struct node_request *request)
     } else {
         acknowledged_time_is_up(router, request);
     }
+}
+
+/* The sender of a poll repeats it after CLUSTERDOWN, and passes any other error on to clients. */
+static bool is_behind_busy_leader(const struct router *router, const struct node_request *request)
+{
+    return !op_has(request->request.op, COMMAND_POLLS) &&
+           (request->waits_for_script || busy_holds_up_leader(router->groups, request->group));
 }
 
 static void expire(struct router *router, struct node_request *request)
@@ -174,6 +194,8 @@ static void expire(struct router *router, struct node_request *request)
         Q_MARK(REQUEST_EXPIRED_UNBOOTED);
         request_refuse(router, request, "CLUSTERDOWN",
                        "the cluster has not formed yet; see /status");
+    } else if (is_behind_busy_leader(router, request)) {
+        request_refuse(router, request, "TRYAGAIN", BUSY_SHARD_TEXT "; nothing was done");
     } else {
         Q_MARK(REQUEST_EXPIRED_WAITING);
         request_refuse(router, request, "CLUSTERDOWN", text);

@@ -385,6 +385,10 @@ static void on_paused(struct write_pause *pause)
     struct http_cut *cut = pause->owner;
     if (pause->is_held) {
         http_answer_json(cut->http, 200, json_pack("{s:I}", "pause", (json_int_t)pause->number));
+    } else if (pause->is_busy) {
+        http_answer_error(cut->http, 503, "busy",
+                          "a long script or transaction kept the pause from beginning: try again",
+                          bytes_of(NULL, 0));
     } else {
         http_answer_error(cut->http, 503, "unavailable",
                           "the writes of this keyspace were not paused all the time: begin again",

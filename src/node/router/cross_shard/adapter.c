@@ -9,6 +9,7 @@
 #include "node/context/context.h"
 #include "node/context/payload.h"
 #include "node/links/cluster_clock.h"
+#include "node/raft/busy.h"
 #include "node/raft/groups.h"
 #include "node/router/cross_shard/grouping.h"
 #include "node/router/cross_shard/pause.h"
@@ -112,6 +113,18 @@ static void send(void *context, const struct shard_call *asked, const struct req
     call->request.token = asked->token;
     call->request.done = call_done;
     request_submit(call->router, &call->request, asked->group);
+}
+
+static bool is_busy(void *context, group_id group)
+{
+    const struct router *router = context;
+    return busy_holds_up_group(router->groups, group);
+}
+
+static bool has_busy_leader(void *context, group_id group)
+{
+    const struct router *router = context;
+    return busy_holds_up_leader(router->groups, group);
 }
 
 /* ---- the host: the map ---- */
@@ -268,6 +281,8 @@ struct cross_shard *cross_shard_new(struct router *router)
         .wall_ms = wall_ms,
         .process = process,
         .send = send,
+        .is_busy = is_busy,
+        .has_busy_leader = has_busy_leader,
         .map_version = map_version,
         .grants_at_release = grants_at_release,
         .keyspace = keyspace,
@@ -485,17 +500,16 @@ static void transaction_done(void *owner, const struct transaction_end *end)
     buf_deinit(&error);
 }
 
-static uint32_t transaction_paused(void *router, void *owner)
+static uint32_t transaction_delayed(void *router, void *owner, enum transaction_delay delay)
 {
     struct node_request *request = owner;
     const uint32_t before_ms = request->extended_ms;
-    request_wait_for_pause(router, request);
+    switch (delay) {
+    case DELAY_ADVANCED: return request_advance_in_queue(router, request);
+    case DELAY_BUSY: return request_wait_for_busy_node(router, request);
+    case DELAY_PAUSED: request_wait_for_pause(router, request); break;
+    }
     return request->extended_ms - before_ms;
-}
-
-static uint32_t transaction_advanced(void *router, void *request)
-{
-    return request_advance_in_queue(router, request);
 }
 
 static void transaction_stamped(void *owner, group_id shard, hlc_time version)
@@ -516,8 +530,7 @@ static struct member_order order_of(const struct node_context *ctx, struct node_
                   .token = request->token,
                   .slots = request->slots,
                   .done = transaction_done,
-                  .paused = transaction_paused,
-                  .advanced = transaction_advanced,
+                  .delayed = transaction_delayed,
                   .stamped = request->stamped != NULL ? transaction_stamped : NULL,
                   .owner = request},
         .decoded = &request->request,
@@ -665,6 +678,7 @@ static void pause_done(void *owner, const struct transaction_end *end)
     struct reader r = reader_of(end->reply);
     struct reply_item item = {0};
     pause->is_held = end->outcome == TRANSACTION_DONE && reply_read(&r, &item);
+    pause->is_busy = pause->number == 0 && reply_outcome_of(end->reply) == REPLY_OUTCOME_TRY_AGAIN;
     pause->number = (uint64_t)item.integer;
     pause->done(pause);
 }

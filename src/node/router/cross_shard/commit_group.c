@@ -184,31 +184,24 @@ void commit_group_cancel(struct commit_group *group, struct member *member)
 
 /* ---- while it runs ---- */
 
-static uint32_t extend_deadlines(void *context, struct commit_group *group, bool is_paused)
+static uint32_t group_delayed(void *context, void *owner, enum transaction_delay delay)
 {
+    struct commit_group *group = owner;
+    const uint64_t now_ms = grouping_now_ms(group->grouping);
     uint64_t deadline_ms = UINT64_MAX;
-    group->moved_ms = grouping_now_ms(group->grouping);
+    group->moved_ms = delay == DELAY_BUSY ? group->moved_ms : now_ms;
     for (struct list *link = group->members.next; link != &group->members; link = link->next) {
         struct transaction_order *order = &member_at(link)->order;
         if (order->done != NULL) {
-            order->deadline_ms +=
-                (is_paused ? order->paused : order->advanced)(context, order->owner);
+            const bool has_time =
+                delay == DELAY_BUSY && order->deadline_ms >= now_ms + BUSY_MARGIN_MS;
+            order->deadline_ms += has_time ? 0 : order->delayed(context, order->owner, delay);
             deadline_ms = min_u64(deadline_ms, order->deadline_ms);
         }
     }
     const uint64_t added_ms = deadline_ms != UINT64_MAX ? deadline_ms - group->deadline_ms : 0;
     group->deadline_ms += added_ms;
     return (uint32_t)added_ms;
-}
-
-static uint32_t group_paused(void *context, void *group)
-{
-    return extend_deadlines(context, group, true);
-}
-
-static uint32_t group_advanced(void *context, void *group)
-{
-    return extend_deadlines(context, group, false);
 }
 
 static bool names_key(const struct member *member, uint64_t hash)
@@ -383,8 +376,7 @@ void commit_group_start(struct grouping *grouping, struct member_queue *queue)
                                       .waited_ms = first->waited_ms,
                                       .token = first->token,
                                       .done = group_done,
-                                      .paused = group_paused,
-                                      .advanced = group_advanced,
+                                      .delayed = group_delayed,
                                       .gives_up = group_gives_up,
                                       .owner = group};
     struct token token = {0};

@@ -98,6 +98,8 @@ struct coordinator {
 
 /* Its next step begins after so long, and once its calls are answered. */
 void coordination_wait(struct coordination *transaction, enum phase phase, uint64_t delay_ms);
+/* Asks its owner for more time. False: it got none. */
+bool coordination_extend(struct coordination *transaction, enum transaction_delay delay);
 /* The call is answered, and has been noted. */
 void coordination_answered(struct coordination *transaction);
 /* Whether it may keep an answer of that size. Where the rows of all transactions would exceed

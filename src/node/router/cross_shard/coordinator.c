@@ -105,6 +105,18 @@ void coordination_wait(struct coordination *transaction, enum phase phase, uint6
     schedule(transaction);
 }
 
+bool coordination_extend(struct coordination *transaction, enum transaction_delay delay)
+{
+    struct transaction_order *order = &transaction->order;
+    if (order->done == NULL || order->delayed == NULL) {
+        return false;
+    }
+    const uint32_t added_ms =
+        order->delayed(transaction->coordinator->host->context, order->owner, delay);
+    order->deadline_ms += added_ms;
+    return added_ms > 0;
+}
+
 void coordination_answered(struct coordination *transaction)
 {
     Q_CHECK(transaction->open_count > 0);
@@ -153,6 +165,30 @@ void coordination_forget(const struct coordination *transaction)
     }
 }
 
+static bool has_busy_shard(const struct coordination *transaction)
+{
+    const struct cross_shard_host *host = transaction->coordinator->host;
+    if (transaction->unreached != 0) {
+        return host->is_busy(host->context, transaction->unreached);
+    }
+    for (size_t i = 0; i < transaction->workspace.shard_count; i++) {
+        if (host->is_busy(host->context, transaction->workspace.shards[i]->group)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Only the transaction gets more time. Its calls keep their timeouts, so that it releases the keys
+ * of its other shards while it waits. The time of its own script is added where that runs. */
+static void wait_for_busy_shard(struct coordination *transaction, uint64_t now_ms)
+{
+    while (transaction->order.deadline_ms < now_ms + BUSY_MARGIN_MS &&
+           transaction->phase != PHASE_RUNNABLE && has_busy_shard(transaction) &&
+           coordination_extend(transaction, DELAY_BUSY)) {
+    }
+}
+
 static void offer_to_give_up(struct coordination *transaction)
 {
     const struct transaction_order *order = &transaction->order;
@@ -184,6 +220,7 @@ void coordinator_turn(struct coordinator *coordinator)
     while (!list_is_empty(&due)) {
         struct coordination *transaction = due_at(due.next);
         list_remove(&transaction->due_link);
+        wait_for_busy_shard(transaction, now_ms);
         offer_to_give_up(transaction);
         coordination_advance(transaction);
     }

@@ -24,6 +24,16 @@ enum transaction_outcome {
     TRANSACTION_IN_DOUBT
 };
 
+/* Why a transaction asks for more time. */
+enum transaction_delay {
+    DELAY_PAUSED,   /* It waits behind a lock on a whole shard. */
+    DELAY_ADVANCED, /* It has moved up in a queue for a lock. */
+    DELAY_BUSY      /* One of its shards is busy, and less than BUSY_MARGIN_MS is left. */
+};
+
+/* The time that a transaction keeps for its remaining steps while a shard is busy. */
+#define BUSY_MARGIN_MS 2000
+
 struct transaction_end {
     void *context; /* The host's. */
     enum transaction_outcome outcome;
@@ -47,11 +57,8 @@ struct transaction_order {
     const struct slot_set *slots; /* As in struct node_request. */
     struct takeover_gate *gate;   /* The one that admitted it. Borrowed; may be NULL. */
     void (*done)(void *owner, const struct transaction_end *end);
-    /* It waits behind a lock on a whole shard. Returns the ms to add to its deadline. May be NULL.
-     */
-    uint32_t (*paused)(void *context, void *owner);
-    /* The same when it has moved up in a queue for a lock. */
-    uint32_t (*advanced)(void *context, void *owner);
+    /* Returns the ms to add to its deadline. May be NULL. */
+    uint32_t (*delayed)(void *context, void *owner, enum transaction_delay delay);
     /* Called for each shard before DECIDE, with the version of the writes there. May be NULL. */
     void (*stamped)(void *owner, group_id shard, hlc_time version);
     /* It is held up before its decision, by a lock or by the shard `unreached`. True refuses it.

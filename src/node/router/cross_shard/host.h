@@ -10,6 +10,10 @@
     "lock contention: other transactions kept the keys locked for longer than the request may "    \
     "take"
 
+/* The reason of one that has run out of time behind a busy leader. */
+#define BUSY_SHARD_TEXT                                                                            \
+    "a long script or command kept a shard busy for longer than the request may take"
+
 /* For how long a leader may put off the answer to an AWAIT. The next one must arrive well within
  * the patience, and in time to extend a request's deadline. */
 static inline uint32_t await_ms_of(uint32_t patience_ms)
@@ -56,6 +60,9 @@ struct cross_shard_host {
     uint64_t (*wall_ms)(void *context); /* Only for fairness. */
     uint64_t (*process)(void *context);
     void (*send)(void *context, const struct shard_call *call, const struct request *request);
+    /* Whether a long script or command holds up a replica of the shard, or its leader. */
+    bool (*is_busy)(void *context, group_id group);
+    bool (*has_busy_leader)(void *context, group_id group);
 
     /* The cluster map. */
     uint64_t (*map_version)(void *context);

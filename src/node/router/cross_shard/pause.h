@@ -11,6 +11,7 @@ struct write_pause {
     void (*done)(struct write_pause *pause); /* In: called once, maybe at once. */
     void *owner;                             /* In: for the caller. */
     bool is_held;    /* Out: writes are paused; after node_pause_end, they were all the time. */
+    bool is_busy;    /* Out: it could not begin because of a long script or transaction. */
     uint64_t number; /* Out of node_pause_begin, in for node_pause_end; below 2^53. */
 };
 

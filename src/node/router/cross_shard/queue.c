@@ -16,27 +16,17 @@ struct open_await {
     struct workspace_shard *shard;
 };
 
-static void note_progress(struct coordination *transaction)
-{
-    struct transaction_order *order = &transaction->order;
-    if (order->done != NULL && order->advanced != NULL) {
-        order->deadline_ms +=
-            order->advanced(transaction->coordinator->host->context, order->owner);
-    }
-}
-
 void queue_note_place(struct coordination *transaction,
                       struct workspace_shard *shard,
                       struct bytes answer)
 {
     struct reader r = reader_of(answer);
     const uint32_t ahead = read_u32(&r);
-    struct transaction_order *order = &transaction->order;
-    if (read_u8(&r) == 1 && order->done != NULL && order->paused != NULL) {
-        order->deadline_ms += order->paused(transaction->coordinator->host->context, order->owner);
+    if (read_u8(&r) == 1) {
+        (void)coordination_extend(transaction, DELAY_PAUSED);
     }
     if (ahead < shard->lock.ahead) {
-        note_progress(transaction);
+        (void)coordination_extend(transaction, DELAY_ADVANCED);
     }
     shard->lock.ahead = ahead;
     transaction->ahead = ahead > transaction->ahead ? ahead : transaction->ahead;
@@ -150,6 +140,6 @@ bool queue_advance(struct coordination *transaction)
     }
     transaction->renewed_ms = renewed_ms;
     queue_leave(transaction);
-    note_progress(transaction);
+    (void)coordination_extend(transaction, DELAY_ADVANCED);
     return true;
 }

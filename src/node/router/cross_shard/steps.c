@@ -89,6 +89,7 @@ static bool was_held_up_by_locks(const struct coordination *transaction)
 
 static void give_up(struct coordination *transaction)
 {
+    const struct cross_shard_host *host = transaction->coordinator->host;
     if (waits_for_reshard(transaction)) {
         coordination_fail(transaction, "TRYAGAIN", "the keyspace is being resharded");
     } else if (transaction->key_rounds >= KEY_ROUNDS_MANY) {
@@ -101,6 +102,9 @@ static void give_up(struct coordination *transaction)
             "fetching the data from its shards took longer than the request may take");
     } else if (was_held_up_by_locks(transaction)) {
         coordination_fail(transaction, "TRYAGAIN", CONTENTION_TEXT);
+    } else if (transaction->unreached != 0 &&
+               host->has_busy_leader(host->context, transaction->unreached)) {
+        coordination_fail(transaction, "TRYAGAIN", BUSY_SHARD_TEXT);
     } else if (transaction->unreached != 0) {
         coordination_fail(transaction, "CLUSTERDOWN",
                           "a shard of the transaction has no leader that a majority confirms");
