@@ -395,7 +395,9 @@ static bool has_waited_too_long(const struct router *router,
         op_has(request->request.op, COMMAND_MAY_HAVE_SCRIPT)) {
         return false; /* The peer may be running this script. */
     }
-    if (!request_is_write(request) && peer != NULL &&
+    const bool is_replaced =
+        route->announced != NODE_NONE && route->announced != request->forwarded_to;
+    if (!request_is_write(request) && peer != NULL && !is_replaced &&
         may_build_replies(router->ctx, peer, sent_ms)) {
         return false;
     }

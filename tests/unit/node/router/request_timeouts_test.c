@@ -161,10 +161,11 @@ TEST(a_read_is_not_repeated_while_its_leader_builds_replies)
 static uint64_t read_time_after_death(enum sign sign, bool is_silent)
 {
     const node_id leader = open_with_sign(sign);
-    isolate(&world, leader, true);
     runner = (struct caller){.world = &world, .node = outsider};
     const struct answer *get = caller_send(&runner, "GET ready");
     const uint64_t began_ms = world.now_ms;
+    REQUIRE(get->request.forwarded_to == leader);
+    isolate(&world, leader, true);
     if (!is_silent) {
         world_crash(&world, leader, 0);
     }
