@@ -5,7 +5,7 @@
  * its client may be sending a request, and could not tell whether that was carried out. Without a
  * victim the newcomer becomes an overflow connection, which is good for one request.
  *
- * Without that allowance only an unfinished TLS handshake gives way, so that connections which have
+ * Without that allowance only a stalled TLS handshake gives way, so that connections which have
  * shown no certificate cannot fill the peer port.
  */
 #include "base/os/clock.h"

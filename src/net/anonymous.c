@@ -74,6 +74,16 @@ bool connection_is_anonymous(const struct connection *connection)
            owner->is_anonymous(connection->session);
 }
 
+/* An open handshake has limits of its own. A client in a crowd may finish all its other handshakes
+ * before it logs in, and gets the time for that while a quarter of the port is free. */
+static bool is_held_up_by_tls(const struct connection *connection, uint64_t now_ms)
+{
+    const struct listener *listener = connection->listener;
+    return !list_is_empty(&connection->handshake_link) ||
+           (now_ms < connection->crowd_until_ms &&
+            listener->stats.open < listener->options.limits.connections_max / 4 * 3);
+}
+
 void anonymous_sweep(struct listener *listener, uint64_t now_ms)
 {
     const struct listener_options *options = &listener->options;
@@ -83,7 +93,7 @@ void anonymous_sweep(struct listener *listener, uint64_t now_ms)
     for (struct list *link = listener->connections.previous; link != &listener->connections;
          link = link->previous) {
         struct connection *connection = LIST_ITEM(link, struct connection, link);
-        if (handshake_is_queued(connection)) {
+        if (is_held_up_by_tls(connection, now_ms)) {
             continue;
         }
         if (!connection_is_anonymous(connection)) {

@@ -3,6 +3,7 @@
  * The first byte decides, so one port can serve both while a cluster moves to TLS, and a plain
  * client of a port that requires TLS is told so in its own protocol.
  */
+#include "base/min_max.h"
 #include "base/os/clock.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
@@ -10,6 +11,12 @@
 
 /* A refused peer dials again and again, and anybody may connect. */
 #define LOG_EVERY_MS 5000
+/* A process that opens many connections works through their handshakes one by one. So the time
+ * limit grows by this much for each open handshake. They still give way when the port is full. */
+#define CROWD_MS_EACH 20
+#define CROWD_MS_MAX  115000
+/* While handshakes are queued, one that the node has answered keeps its place for this long. */
+#define ANSWER_MS 1000
 
 static void note_failure(struct connection *connection, const char *reason)
 {
@@ -32,7 +39,30 @@ static void start_clock(struct connection *connection)
         connection->handshake_by_ms =
             clock_monotonic_ms() + connection->listener->options.limits.handshake_ms;
         list_append(&connection->listener->handshakes, &connection->handshake_link);
+        connection->listener->handshake_count++;
     }
+}
+
+static void note_crowd(struct connection *connection)
+{
+    const uint64_t crowd_ms = (connection->listener->handshake_count - 1) * CROWD_MS_EACH;
+    connection->crowd_ms = (uint32_t)min_u64(max_u64(connection->crowd_ms, crowd_ms), CROWD_MS_MAX);
+}
+
+static void stop_clock(struct connection *connection)
+{
+    if (!list_is_empty(&connection->handshake_link)) {
+        note_crowd(connection);
+        connection->crowd_until_ms = clock_monotonic_ms() + connection->crowd_ms;
+        list_remove(&connection->handshake_link);
+        connection->listener->handshake_count--;
+    }
+}
+
+static bool is_overdue(struct connection *connection, uint64_t now_ms)
+{
+    note_crowd(connection);
+    return now_ms >= connection->handshake_by_ms + connection->crowd_ms;
 }
 
 void connection_tls_begin(struct connection *connection)
@@ -51,7 +81,7 @@ void connection_tls_begin(struct connection *connection)
 void connection_tls_end(struct connection *connection)
 {
     handshake_queue_remove(connection);
-    list_remove(&connection->handshake_link);
+    stop_clock(connection);
     if (connection->is_plain) {
         connection->is_plain = false;
         connection->listener->stats.plain--;
@@ -128,7 +158,7 @@ void connection_tls_feed(struct connection *connection, struct bytes input)
     }
     connection_wake(connection);
     if (tls->is_established) {
-        list_remove(&connection->handshake_link);
+        stop_clock(connection);
         decrypt(connection);
     }
 }
@@ -136,7 +166,7 @@ void connection_tls_feed(struct connection *connection, struct bytes input)
 bool connection_tls_check(struct connection *connection, uint64_t now_ms)
 {
     struct listener *listener = connection->listener;
-    if (!list_is_empty(&connection->handshake_link) && now_ms >= connection->handshake_by_ms) {
+    if (!list_is_empty(&connection->handshake_link) && is_overdue(connection, now_ms)) {
         note_failure(connection, "the handshake took too long");
         return false;
     }
@@ -153,14 +183,26 @@ bool connection_tls_check(struct connection *connection, uint64_t now_ms)
     return true;
 }
 
+/* Whether the handshake waits for its client, and not for this node. */
+static bool is_stalled(const struct connection *connection, uint64_t now_ms)
+{
+    const bool is_just_answered = connection->step.has_begun &&
+                                  now_ms < connection->heard_ms + ANSWER_MS &&
+                                  !list_is_empty(&connection->listener->steps.fresh);
+    return !is_just_answered && !connection_has_unread_input(connection);
+}
+
 bool connection_tls_evict(struct listener *listener)
 {
-    struct list *oldest = list_first(&listener->handshakes);
-    if (oldest == NULL) {
-        return false;
+    const uint64_t now_ms = clock_monotonic_ms();
+    struct list *all = &listener->handshakes;
+    for (struct list *link = all->next; link != all; link = link->next) {
+        struct connection *connection = LIST_ITEM(link, struct connection, handshake_link);
+        if (is_stalled(connection, now_ms)) {
+            note_failure(connection, "its handshake was not done when its place was needed");
+            connection_close(connection);
+            return true;
+        }
     }
-    struct connection *connection = LIST_ITEM(oldest, struct connection, handshake_link);
-    note_failure(connection, "its handshake was not done when its place was needed");
-    connection_close(connection);
-    return true;
+    return false;
 }

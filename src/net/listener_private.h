@@ -22,7 +22,8 @@ struct listener {
     struct connection_pool overflow;
     struct listener_stats stats;
     struct handshake_queue steps;
-    struct list handshakes;    /* Connections whose TLS handshake is due, the oldest first. */
+    struct list handshakes; /* Connections whose TLS handshake is due, the oldest first. */
+    size_t handshake_count;
     uint8_t *ciphertext;       /* Owned; read_size bytes. Every TLS connection reads into it. */
     size_t revalidations_left; /* In this sweep. */
     uint64_t tls_log_at_ms;    /* The next failure from then on is logged. */
@@ -67,6 +68,8 @@ struct connection {
     struct tls_channel *tls;    /* Owned; NULL = plain, or is_undecided. */
     struct list handshake_link; /* In listener->handshakes, or in no list. */
     uint64_t handshake_by_ms;
+    uint32_t crowd_ms;       /* Added to that for the most handshakes that were open beside it. */
+    uint64_t crowd_until_ms; /* That long after its handshake. */
     struct handshake_step step;
     bool is_undecided; /* The listener has TLS, and the first byte has not come. */
     bool is_plain;     /* It counts in stats.plain. */
@@ -114,7 +117,7 @@ void connection_tls_input(struct connection *connection, struct bytes input);
 void connection_tls_feed(struct connection *connection, struct bytes input);
 /* False: it has to go, for the time of its handshake or after a change of the CAs. */
 bool connection_tls_check(struct connection *connection, uint64_t now_ms);
-/* Closes the connection whose handshake began first. False: there is none. */
+/* Closes the connection with the oldest stalled handshake. False: there is none. */
 bool connection_tls_evict(struct listener *listener);
 
 /* Its client has to log in, and has not. */

@@ -25,7 +25,7 @@ static bool make_target(const struct server *server,
         const char *host = peer_link_tls_host(link->link);
         memcpy(out_target->tls_host, host, strlen(host) + 1);
         /* Older releases send link reports only on the newest connection, which this may be. */
-        out_target->is_standby = !address_is_loopback(&out_target->address) &&
+        out_target->is_standby = (host[0] != '\0' || !address_is_loopback(&out_target->address)) &&
                                  node_has_version(server->node->ctx, CLUSTER_VERSION_4);
         out_target->frame_size = FRAME_HEADER_SIZE + buf_size(&body);
         Q_CHECK(out_target->frame_size <= sizeof out_target->frame);

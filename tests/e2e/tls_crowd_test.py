@@ -1,16 +1,20 @@
 #!/usr/bin/python3
-# takes: 8 s
+# takes: 20 s
 """TLS handshakes take turns with requests. The node is paused while its input piles up."""
+import asyncio
 import contextlib
+import resource
 import select
 import signal
 import socket
 import ssl
+import time
 
-from harness import LONG, case, encode, equal, expect, main, note, wait_until
+from harness import LONG, case, encode, equal, expect, main, new_directory, note, wait_until
 from tls_harness import Authority, TlsResp, TlsServe, context
 
 CROWD = 900 if LONG else 300
+PASSWORD = "a long enough password"
 
 
 class Handshake:
@@ -38,6 +42,13 @@ class Handshake:
     def prepare_ping(self):
         self.complete(self.tls.do_handshake)
         self.tls.write(encode("PING"))
+
+
+def with_password(authority):
+    password = new_directory() / "password"
+    password.write_text(PASSWORD)
+    password.chmod(0o600)
+    return [*authority.flags("node"), "--admin-password-file", password]
 
 
 def answered(crowd):
@@ -71,12 +82,87 @@ def crowd_waits():
             count = answered(crowd)
             note(f"{count} of {CROWD} handshakes were answered by then")
             expect(count < CROWD, "both have waited for the whole crowd")
-        # One process cannot verify all these certificates within the handshakes' time limit.
         last = crowd.pop()
         last.prepare_ping()
         last.send()
         equal(last.complete(last.tls.read), b"+PONG\r\n")
         equal({client.socket.recv(1) for client in crowd}, {b"\x16"}, "a handshake record for each")
+
+
+@case("a crowd that answers later than the limits of one handshake and of a login gets in")
+def slow_crowd():
+    authority = Authority()
+    settings = context(authority.ca)
+    with TlsServe(1, settings, with_password(authority)) as node:
+        node.start_all()
+        crowd = [Handshake(node.resp(1), settings) for _ in range(900)]
+        for client in crowd[:10]:
+            client.send()
+        established = crowd[-120:]  # More than one address may have without a login.
+        for client in established:
+            client.send()
+        for client in established:
+            client.complete(client.tls.do_handshake)
+            client.send()
+        time.sleep(5.5)  # The clients are busy.
+        for client in crowd[5:15] + established:
+            client.send()
+            client.prepare_ping()
+            client.send()
+            expect(client.complete(client.tls.read).startswith(b"-NOAUTH"))
+
+
+@case("at a full port, a newcomer does not displace a handshake that waits for the node")
+def full_port():
+    authority = Authority()
+    settings = context(authority.ca)
+    with TlsServe(1, settings, [*authority.flags("node"), "--clients-max", 20]) as node:
+        node.start_all()
+        node.processes[1].send_signal(signal.SIGSTOP)
+        try:
+            crowd = [Handshake(node.resp(1), settings) for _ in range(60)]
+            for client in crowd:
+                client.send()
+        finally:
+            node.processes[1].send_signal(signal.SIGCONT)
+        for client in crowd[:5]:
+            client.prepare_ping()
+            client.send()
+            equal(client.complete(client.tls.read), b"+PONG\r\n")
+
+
+@case("5,000 clients of one process connect at once, retry, and all log in", long_only=True)
+def whole_crowd():
+    count, authority, failures = 5000, Authority(), []
+    settings = context(authority.ca)
+    settings.check_hostname, settings.verify_mode = False, ssl.CERT_NONE  # Saves the test CPU time.
+    most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+
+    async def log_in(port):
+        while True:
+            try:
+                reader, writer = await asyncio.open_connection("127.0.0.1", port, ssl=settings,
+                                                               ssl_handshake_timeout=300)
+                writer.write(encode("AUTH", "admin", PASSWORD))
+                reply = await reader.readline()
+                if reply == b"+OK\r\n":
+                    return writer
+                writer.close()
+                failures.append(reply)
+            except OSError as error:
+                failures.append(type(error).__name__)
+            await asyncio.sleep(0.1)
+
+    async def connect_all(node):
+        tasks = [asyncio.create_task(log_in(node.resp(1))) for _ in range(count)]
+        done, _ = await asyncio.wait(tasks, timeout=300)
+        note(f"{len(failures)} retries: {set(failures)}")
+        equal(len([task.result() for task in done]), count)
+
+    with TlsServe(1, settings, with_password(authority)) as node:
+        node.start_all()
+        asyncio.run(connect_all(node))
 
 
 if __name__ == "__main__":

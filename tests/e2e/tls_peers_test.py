@@ -89,7 +89,7 @@ def stalled_handshakes():
             contextlib.ExitStack() as stack:
         one.start_all()
         ports = [one.resp(1), one.http(1)] * 2 + [one.peer(1)] * 300
-        stalled = [stack.enter_context(Resp(port, limit_s=20)) for port in ports]
+        stalled = [stack.enter_context(Resp(port, limit_s=40)) for port in ports]
         for connection in stalled[:2] + stalled[-2:]:
             connection.send(b"\x16\x03\x01\x02\x00\x01")
         expect(is_accepted_as_peer(one.peer(1), ours.pair("node")), "a node gets in")
@@ -202,6 +202,23 @@ def rolling_move():
             restart(node, "required")
         with cluster.client() as connection:
             writes.verify(connection)
+
+
+@case("keepalive connections stay open on loopback too, so a late turn costs no handshake")
+def standby():
+    def callers(port):
+        with open("/proc/net/tcp") as table:
+            rows = [line.split() for line in table]
+        return {row[2] for row in rows if row[1].endswith(f":{port:04X}") and row[3] == "01"}
+
+    def are_three_and_stay(port):
+        before = callers(port)
+        time.sleep(1.2)  # The thread closes what it does not need twice a second.
+        return len(before) == 3 and callers(port) == before
+
+    with TlsServe(2, context(ours.ca), [*ours.flags(), "--shards", 1]) as cluster:
+        cluster.start_all()
+        wait_until(lambda: are_three_and_stay(cluster.peer(1)), 30, "data, control and keepalives")
 
 
 @case("a leader whose loop is held up stays leader over TLS", long_only=True)
