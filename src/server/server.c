@@ -542,8 +542,6 @@ void server_free(struct server *server)
     server_close_peers(server);
     int result = Q_OK;
     if (server->log_thread != NULL && worker_close(server->log_thread, &result)) {
-        disk_allowance_note_sync(&server->disk_allowance, clock_monotonic_ms(),
-                                 worker_took_us(server->log_thread));
         node_log_done(server->node, result);
     }
     server_stop_node(server);
