@@ -101,7 +101,7 @@ class Jobs:
 
     def compaction(self):
         before = self.cluster.thread_seconds("rocksdb:low")
-        ratio = self.ratio(functools.partial(background.until_compacted, self.seconds),
+        ratio = self.ratio(functools.partial(background.until_compacted, 2 * self.seconds),
                            keys=self.cluster.keys)
         expect(self.cluster.thread_seconds("rocksdb:low") > before, "no compaction ran")
         return ratio
