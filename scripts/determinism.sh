@@ -44,6 +44,8 @@ allowed+='|log_event'
 allowed+='|strtod|sqrt|fmin|fmax|__errno_location'
 # Decompression of RESTORE's payloads.
 allowed+='|lzf_decompress'
+# The lock of the write-back cache, which one thread always gets.
+allowed+='|pthread_mutex_(lock|unlock)'
 # Compression of snapshots.
 allowed+='|LZ4_(compressBound|compress_default|decompress_safe)'
 # Comparators order by all that matters: ties are equal, so an unstable sort gives one result.

@@ -45,6 +45,11 @@ static void wrapped_prefetch(struct engine *engine, const struct bytes *keys, si
     engine_prefetch(inner_of(engine), keys, count);
 }
 
+static struct engine *wrapped_reader_new(struct engine *engine)
+{
+    return engine_reader_new(inner_of(engine));
+}
+
 void wrapped_engine_init(struct wrapped_engine *wrapped, struct engine *inner)
 {
     wrapped->inner = inner;
@@ -55,5 +60,6 @@ void wrapped_engine_init(struct wrapped_engine *wrapped, struct engine *inner)
     wrapped->ops.snapshot_free = wrapped_snapshot_free;
     wrapped->ops.iterator_new = wrapped_iterator_new;
     wrapped->ops.prefetch = wrapped_prefetch;
+    wrapped->ops.reader_new = inner->ops->reader_new != NULL ? wrapped_reader_new : NULL;
     wrapped->base.ops = &wrapped->ops;
 }

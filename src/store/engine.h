@@ -5,7 +5,8 @@
  * the memtables, its own WAL being off), and after a crash exactly such a prefix is left. The node
  * replays its own log above the applied index that it stores in each batch.
  * All calls come from the owner's thread; RocksDB may be written and flushed by one other thread
- * instead, as store/table.h does. Returns: Q_OK, Q_ENOTFOUND, Q_EIO, Q_ECORRUPT, Q_ENOSPC.
+ * instead, as store/table.h does, and others read through engine_reader_new.
+ * Returns: Q_OK, Q_ENOTFOUND, Q_EIO, Q_ECORRUPT, Q_ENOSPC.
  */
 #ifndef Q_STORE_ENGINE_H
 #define Q_STORE_ENGINE_H
@@ -83,6 +84,8 @@ struct engine_ops {
     void (*prefetch)(struct engine *engine, const struct bytes *keys, size_t count);
     /* May be NULL: use engine_may_have. */
     bool (*may_have)(struct engine *engine, struct bytes key);
+    /* May be NULL: use engine_reader_new. */
+    struct engine *(*reader_new)(struct engine *engine);
 };
 
 /* Every implementation begins with this. */
@@ -145,6 +148,21 @@ static inline void engine_prefetch(struct engine *engine, const struct bytes *ke
 static inline bool engine_may_have(struct engine *engine, struct bytes key)
 {
     return engine->ops->may_have == NULL || engine->ops->may_have(engine, key);
+}
+
+/* A handle that takes snapshots of the engine, one at a time, which another thread may read with
+ * `get_at` and iterators. One thread uses the handle at a time, and the owner's takes and frees the
+ * snapshots. Values do not outlive their snapshot. An engine without threads is its own reader. */
+static inline struct engine *engine_reader_new(struct engine *engine)
+{
+    return engine->ops->reader_new != NULL ? engine->ops->reader_new(engine) : engine;
+}
+
+static inline void engine_reader_free(const struct engine *engine, struct engine *reader)
+{
+    if (reader != NULL && reader != engine) {
+        reader->ops->close(reader);
+    }
 }
 
 static inline void engine_value_release(struct engine *engine, struct engine_value *value)

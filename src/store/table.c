@@ -4,7 +4,7 @@
 #include "base/err.h"
 #include "base/inline.h"
 #include "base/os/heap.h"
-#include "store/table_view.h"
+#include "store/table_reader.h"
 
 /* A layer is sealed when it has this part of the memory. */
 #define SHARES 4
@@ -56,6 +56,7 @@ struct table {
     uint64_t grace_until; /* Writes do not wait while stats.written is below this. */
     struct table_stats stats;
     struct table_scans scans;
+    struct layer_lock lock;
 };
 
 static struct table *table_of(struct engine *engine)
@@ -245,7 +246,9 @@ static void seal(struct table *table)
     table->scans.gaps_below.version++;
     table->sealed_count++;
     memmove(&table->layers[1], &table->layers[0], table->sealed_count * sizeof(struct memtable *));
+    layer_lock_enter(&table->lock);
     table->layers[0] = memtable_new(&table->cache, table->layers[1]);
+    layer_lock_leave(&table->lock);
     table->wants_flush = false;
     table->stats.freed = 0;
 }
@@ -406,6 +409,7 @@ Q_FLATTEN static void write_few(struct table *table,
         hashes[i] = row_cache_hash(&table->cache, operations[i].key);
     }
     (void)row_cache_prefetch(&table->cache, hashes, count);
+    layer_lock_enter(&table->lock);
     for (size_t i = 0; i < count; i++) {
         const struct engine_operation *o = &operations[i];
         table->stats.written += o->key.size + o->value.size;
@@ -420,6 +424,7 @@ Q_FLATTEN static void write_few(struct table *table,
         memtable_put(table->layers[0], o, hashes[i], slot,
                      slot->row != NULL ? owner_of(table, slot->row) : NULL);
     }
+    layer_lock_leave(&table->lock);
 }
 
 static void note_stall(struct table *table)
@@ -566,7 +571,18 @@ static void table_value_release(struct engine_value *value)
 static struct engine_snapshot *new_snapshot(struct engine *engine)
 {
     struct table *table = table_of(engine);
-    return table_snapshot_new(table->below, &table->scans, table->layers, 1 + table->sealed_count);
+    layer_lock_enter(&table->lock);
+    struct engine_snapshot *snapshot =
+        table_snapshot_new(table->below, &table->scans, table->layers, 1 + table->sealed_count);
+    layer_lock_leave(&table->lock);
+    return snapshot;
+}
+
+static struct engine *new_reader(struct engine *engine)
+{
+    struct table *table = table_of(engine);
+    return table_reader_new((struct table_parts){table->below, &table->scans, &table->lock,
+                                                 table->layers, &table->sealed_count});
 }
 
 static void free_snapshot(struct engine *engine, struct engine_snapshot *snapshot)
@@ -655,10 +671,12 @@ struct engine *table_new(struct engine *below, const struct table_options *optio
         .error_text = table_error_text,
         .close = table_close,
         .prefetch = table_prefetch,
+        .reader_new = new_reader,
     };
     struct table *table = heap_alloc(sizeof *table);
     table->engine.ops = &ops;
     table->below = below;
+    table->lock = (struct layer_lock){.mutex = PTHREAD_MUTEX_INITIALIZER};
     table->options = *options;
     table->scans.gaps.rows_min = options->gap_rows_min;
     table->scans.gaps_below.rows_min = options->gap_rows_min;
@@ -739,12 +757,14 @@ void table_end_vacancy(struct engine *engine)
     table->vacating = NULL;
 }
 
-size_t table_unflushed_size(const struct engine *engine, struct bytes from, struct bytes to)
+size_t table_unflushed_size(struct engine *engine, struct bytes from, struct bytes to)
 {
-    const struct table *table = (const void *)engine;
+    struct table *table = table_of(engine);
     size_t size = 0;
+    layer_lock_enter(&table->lock);
     for (size_t i = 0; i <= table->sealed_count; i++) {
         size += memtable_size_of(table->layers[i], from, to);
     }
+    layer_lock_leave(&table->lock);
     return size;
 }

@@ -77,6 +77,6 @@ int table_vacate(struct engine *engine, struct bytes from, struct bytes to, bool
 /* Reads of the vacant range are cached again. */
 void table_end_vacancy(struct engine *engine);
 /* Approximate bytes of the keys [from, to) and their values that are not flushed yet. */
-size_t table_unflushed_size(const struct engine *engine, struct bytes from, struct bytes to);
+size_t table_unflushed_size(struct engine *engine, struct bytes from, struct bytes to);
 
 #endif

@@ -7,6 +7,7 @@
 struct engine_snapshot {
     struct memtable *layers[TABLE_LAYERS_MAX]; /* Held; newest first. */
     uint64_t epochs[TABLE_LAYERS_MAX];         /* In which each is read. */
+    bool has_ranges[TABLE_LAYERS_MAX];
     size_t layer_count;
     struct engine *below;
     struct engine_snapshot *of_below; /* Owned. */
@@ -36,6 +37,35 @@ struct engine_iterator {
     uint8_t to[];
 };
 
+/* Only the newest layer can change. The rows that the snapshot sees never do. */
+static void lock_layer(const struct engine_snapshot *snapshot, size_t depth)
+{
+    if (depth == 0 && snapshot->scans->mutex != NULL) {
+        (void)pthread_mutex_lock(snapshot->scans->mutex);
+    }
+}
+
+static void unlock_layer(const struct engine_snapshot *snapshot, size_t depth)
+{
+    if (depth == 0 && snapshot->scans->mutex != NULL) {
+        (void)pthread_mutex_unlock(snapshot->scans->mutex);
+    }
+}
+
+static struct bytes layer_hides_until(const struct engine_snapshot *snapshot,
+                                      size_t depth,
+                                      struct bytes key)
+{
+    if (!snapshot->has_ranges[depth]) {
+        return (struct bytes){0};
+    }
+    lock_layer(snapshot, depth);
+    const struct bytes end =
+        memtable_hides_until(snapshot->layers[depth], key, snapshot->epochs[depth]);
+    unlock_layer(snapshot, depth);
+    return end;
+}
+
 /* The end of a range with the key that a layer above `depth` has deleted; empty = none. */
 static struct bytes hidden_until(const struct engine_snapshot *snapshot,
                                  size_t depth,
@@ -43,7 +73,7 @@ static struct bytes hidden_until(const struct engine_snapshot *snapshot,
 {
     struct bytes end = {0};
     for (size_t i = 0; i < depth && end.size == 0; i++) {
-        end = memtable_hides_until(snapshot->layers[i], key, snapshot->epochs[i]);
+        end = layer_hides_until(snapshot, i, key);
     }
     return end;
 }
@@ -120,7 +150,9 @@ static void seek(struct engine_iterator *iterator, struct bytes from)
 {
     const struct engine_snapshot *snapshot = iterator->snapshot;
     for (size_t i = 0; i < snapshot->layer_count; i++) {
+        lock_layer(snapshot, i);
         iterator->cursors[i] = memtable_seek(snapshot->layers[i], snapshot->epochs[i], from);
+        unlock_layer(snapshot, i);
     }
     iterator->below_is_used = true;
     seek_below(iterator, from);
@@ -146,7 +178,9 @@ static void pass_key_in_layers(struct engine_iterator *iterator)
     for (size_t i = 0; i < iterator->snapshot->layer_count; i++) {
         struct memtable_cursor *cursor = &iterator->cursors[i];
         if (cursor->row != NULL && bytes_equal(row_key(cursor->row), iterator->key)) {
+            lock_layer(iterator->snapshot, i);
             memtable_next(cursor);
+            unlock_layer(iterator->snapshot, i);
         }
     }
 }
@@ -218,6 +252,7 @@ struct engine_snapshot *table_snapshot_new(struct engine *below,
     for (size_t i = 0; i < layer_count; i++) {
         snapshot->layers[i] = layers[i];
         snapshot->epochs[i] = memtable_hold(layers[i]);
+        snapshot->has_ranges[i] = memtable_has_ranges(layers[i]);
     }
     snapshot->layer_count = layer_count;
     snapshot->below = below;
@@ -248,13 +283,14 @@ int table_snapshot_get(const struct engine_snapshot *snapshot,
                        struct engine_value *out_value)
 {
     for (size_t i = 0; i < snapshot->layer_count; i++) {
+        lock_layer(snapshot, i);
         const struct row *row = memtable_find(snapshot->layers[i], snapshot->epochs[i], key);
+        unlock_layer(snapshot, i);
         if (row != NULL && row->kind == ROW_VALUE) {
             *out_value = (struct engine_value){.bytes = row_value(row)};
             return Q_OK;
         }
-        if (row != NULL ||
-            memtable_hides_until(snapshot->layers[i], key, snapshot->epochs[i]).size > 0) {
+        if (row != NULL || layer_hides_until(snapshot, i, key).size > 0) {
             return Q_ENOTFOUND;
         }
     }

@@ -8,15 +8,40 @@
 #include "store/gaps.h"
 #include "store/memtable.h"
 
+#include <pthread.h>
+
 #define TABLE_LAYERS_MAX 4
 
-/* What the scans of one table share. */
+/* Guards the active layer while other threads have snapshots of it (store/table_reader.h). They
+ * hold it for one search in memory, and never during I/O. */
+struct layer_lock {
+    pthread_mutex_t mutex;
+    size_t snapshot_count; /* Only the table's owner uses it. */
+};
+
+/* The table's owner calls these around each change of the active layer. */
+static inline void layer_lock_enter(struct layer_lock *lock)
+{
+    if (lock->snapshot_count > 0) {
+        (void)pthread_mutex_lock(&lock->mutex); /* A default mutex reports no errors. */
+    }
+}
+
+static inline void layer_lock_leave(struct layer_lock *lock)
+{
+    if (lock->snapshot_count > 0) {
+        (void)pthread_mutex_unlock(&lock->mutex);
+    }
+}
+
+/* What the scans of one table, or of one of its readers, share. */
 struct table_scans {
     struct gaps gaps; /* Of the table's newest state. */
     /* Of the engine below, apart from rows that a layer still has. Its iterator looks for its own
      * next row, even if a layer has an earlier one. */
     struct gaps gaps_below;
-    bool ignores_gaps; /* The engine below is being written directly. */
+    bool ignores_gaps;      /* The engine below is being written directly. */
+    pthread_mutex_t *mutex; /* Borrowed from the layer_lock; NULL for the owner's scans. */
     uint64_t seeks;
     uint64_t rows;    /* Live rows of scans, and gets at a snapshot. */
     uint64_t skipped; /* Deleted rows, in the layers and below. */
