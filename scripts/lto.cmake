@@ -50,6 +50,7 @@ if(QUORATE_LTO AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_BUILD_TYPE STREQ
     # A turn of the loop, and the messages of Raft.
     core/raft/collect.c core/raft/configuration.c core/raft/membership.c core/raft/message.c
     core/raft/progress.c core/raft/transfer.c wire/frame.c
+    node/background/bulk_scan.c
     node/dispatch.c node/turn.c node/links/peer_message.c node/links/send.c
     node/control/membership/epoch_fence.c node/control/membership/policy.c
     node/raft/gathering.c node/raft/linger.c node/raft/raft_batch.c node/raft/schedule.c

@@ -42,7 +42,8 @@ ROOMS = {
 }
 # The node's subsystems (folders of src/node), from the lowest up; "" is the folder itself. Each may
 # include and call those before it. docs/internals/node.md says what they do.
-SUBSYSTEMS = ["context", "links", "raft", "router", "leaderless", "control/state.h", "control/map",
+SUBSYSTEMS = ["context", "background", "links", "raft", "router", "leaderless",
+              "control/state.h", "control/map",
               "control/health", "control/rebalance", "control/lifecycle", "control/disaster",
               "control/membership", "control/backup", "control", "", "offline", "compat"]
 NODE_API = ("node/parts.h", "node/env.h")

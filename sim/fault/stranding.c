@@ -111,8 +111,10 @@ static bool visit_uncovered(void *context, const struct leaderless_record *recor
 {
     struct search *search = context;
     struct leaderless_replica *other = replica_at(search, OTHER);
-    search->has_found |= record->version.dot.origin == search->shard->replicas.nodes[ORIGIN] &&
-                         other != NULL && lacks(other, record);
+    search->has_found |=
+        record->version.dot.origin == search->shard->replicas.nodes[ORIGIN] &&
+        !leaderless_record_is_covered(record, &replica_at(search, HOLDER)->core.applied) &&
+        other != NULL && lacks(other, record);
     return !search->has_found;
 }
 
@@ -125,7 +127,7 @@ node_id stranding_victim(const struct world *world)
     }
     const node_id origin = search.shard->replicas.nodes[ORIGIN];
     uint64_t place = 0;
-    const int err = stored_walk(&holder->machine, &place, &holder->core.applied, SIZE_MAX,
+    const int err = stored_walk(holder->machine.engine, holder->group, &place, SIZE_MAX,
                                 visit_uncovered, &search);
     return err == Q_OK && search.has_found && atlas_may_stay_broken(world, &world->hosts[origin])
                ? origin

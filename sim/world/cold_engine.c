@@ -1,8 +1,11 @@
 #include "sim/world/cold_engine.h"
 
 #include "base/check.h"
+#include "base/disk_allowance.h"
 #include "base/err.h"
+#include "base/min_max.h"
 #include "base/os/heap.h"
+#include "node/background/pacer.h"
 #include "node/router/fetching.h"
 #include "sim/world/draw.h"
 #include "sim/world/world.h"
@@ -13,6 +16,8 @@
  */
 #define FETCH_SLOW_FACTOR 200
 #define ROWS_BEFORE_MISS  16
+/* The pacer may cut a longer rest short. */
+#define CHECKED_REST_MS_MAX 1000
 
 struct cold_engine {
     struct wrapped_engine wrapped;
@@ -23,6 +28,7 @@ struct cold_engine {
     bool has_missed;
     bool is_scan;
     struct buf missed;
+    uint64_t rests_until_ms; /* The disk is due a rest from background jobs, by the node's clock. */
 };
 
 struct engine_iterator {
@@ -153,6 +159,51 @@ static bool end_try(void *context, struct engine_miss *out_miss)
     return has_missed;
 }
 
+static uint64_t node_ms(const struct host *host)
+{
+    return host->env.monotonic_ms(host->env.context);
+}
+
+/* A slice runs at its start or at its end, so the node's writes come both after and before it. */
+static void start_slice(const struct cold_engine *cold, struct fetch *fetch, uint64_t takes_us)
+{
+    struct world *world = cold->host->world;
+    if (!fetch->is_early && node_ms(cold->host) < cold->rests_until_ms) {
+        violation_report(
+            &world->violation, "pacer", "node %u begins a slice %llu ms too early for its slow log",
+            cold->host->id, (unsigned long long)(cold->rests_until_ms - node_ms(cold->host)));
+    }
+    fetch->disk_us = takes_us;
+    fetch->cpu_us = prng_below(&world->prng, FETCH_MEAN_US);
+    fetch->is_running = prng_chance(&world->prng, 1, 2);
+    if (!fetch->is_running) {
+        fetch->run(fetch);
+    }
+}
+
+static void end_slice(struct cold_engine *cold, struct fetch *fetch)
+{
+    if (fetch->is_running) {
+        fetch->run(fetch);
+    }
+    const uint64_t now_ms = node_ms(cold->host);
+    const unsigned percent = pacer_disk_percent(node_pacer(cold->host->node->ctx), now_ms);
+    const uint64_t rest_ms =
+        fetch->is_early ? 0 : disk_allowance_rest(percent, fetch->disk_us) / 1000;
+    cold->rests_until_ms =
+        max_u64(cold->rests_until_ms, now_ms + min_u64(rest_ms, CHECKED_REST_MS_MAX));
+}
+
+/* The slice may have begun, and then fails. Its event ends another fetch, or none. */
+static void cancel(void *context, struct fetch *fetch)
+{
+    const struct cold_engine *cold = context;
+    list_remove(&fetch->link);
+    if (fetch->is_running && prng_chance(&cold->host->world->prng, 1, 2)) {
+        fetch->run(fetch);
+    }
+}
+
 static void start(void *context, struct fetch *fetch)
 {
     struct cold_engine *cold = context;
@@ -163,6 +214,9 @@ static void start(void *context, struct fetch *fetch)
                         (world->phase == PHASE_FIRE && prng_chance(&world->prng, 1, 12));
     const uint64_t takes_us = draw_exponential(&world->prng, FETCH_MEAN_US) *
                               (is_ill ? prng_between(&world->prng, 1, FETCH_SLOW_FACTOR) : 1);
+    if (fetch->run != NULL) {
+        start_slice(cold, fetch, takes_us);
+    }
     list_append(&cold->fetches, &fetch->link);
     events_push(&world->events, (struct event){.at_us = world->now_us + 10 + takes_us,
                                                .kind = EVENT_FETCH,
@@ -191,7 +245,7 @@ void cold_engine_attach(struct host *host)
     ops->iterator_error = cold_iterator_error;
     ops->iterator_free = cold_iterator_free;
     ops->close = NULL; /* The machine's engine outlives the process. */
-    cold->fetcher = (struct fetcher){cold, is_slow, begin_try, end_try, start};
+    cold->fetcher = (struct fetcher){cold, is_slow, begin_try, end_try, start, cancel};
     cold->host = host;
     list_init(&cold->fetches);
     host->env.engine = &cold->wrapped.base;
@@ -213,11 +267,16 @@ void cold_engine_fetched(struct host *host)
 {
     struct cold_engine *cold = host->env.fetcher->context;
     struct prng *prng = &host->world->prng;
-    Q_CHECK(!list_is_empty(&cold->fetches));
+    if (list_is_empty(&cold->fetches)) {
+        return;
+    }
     struct list *link = prng_chance(prng, 3, 4) ? cold->fetches.next : cold->fetches.previous;
     list_remove(link);
     struct fetch *fetch = LIST_ITEM(link, struct fetch, link);
     fetch->has_failed = prng_chance(prng, 1, 32);
+    if (fetch->run != NULL) {
+        end_slice(cold, fetch);
+    }
     router_fetched(host->node->router, fetch);
     host_touch(host);
 }

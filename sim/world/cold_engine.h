@@ -1,6 +1,7 @@
 /* A node's engine with a cache that misses: the fetcher of node/env.h, in simulated time.
  *
- * Some tries miss at one of their first rows. Fetches end after a while, in any order.
+ * Some tries miss at one of their first rows. Fetches end after a while, in any order. So do the
+ * slices of bulk scans, which are checked to leave the disk alone while the log's syncs are slow.
  */
 #ifndef Q_SIM_WORLD_COLD_ENGINE_H
 #define Q_SIM_WORLD_COLD_ENGINE_H

@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "front/turn.h"
+#include "node/background/pacer.h"
 #include "node/control/rebalance/slow_disk.h"
 #include "node/links/channels.h"
 #include "node/links/peer_message.h"
@@ -448,6 +449,8 @@ void host_log(struct host *host, const struct event *event)
     trace_sync(host, result);
     host->log_is_busy = false;
     node_log_done(host->node, result);
+    pacer_note_sync(node_pacer(host->node->ctx), env_monotonic_ms(host),
+                    host->world->now_us - host->log_started_us);
     slow_disk_note_write(host->node->control, host->world->now_us - host->log_started_us);
     host_touch(host);
 }

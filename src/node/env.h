@@ -14,13 +14,21 @@
 
 struct wal_scan;
 
-/* A block to be read into the engine's cache. The node owns it. */
+/* A block to be read into the engine's cache, or a slice of a bulk scan. The node owns it. */
 struct fetch {
     struct list link; /* For the fetcher, from `start` to router_fetched. */
     struct engine_miss miss;
     size_t ahead;    /* Bytes of the following rows that are wanted too. */
-    bool is_bulk;    /* The rows are for one long scan, and go only into the kernel's cache. */
     bool has_failed; /* Set by the fetcher. */
+    /* Of a slice (node/background/bulk_scan.h); else NULL. The fetcher calls it instead of reading
+     * `miss`. */
+    void (*run)(struct fetch *fetch);
+    bool is_early; /* The slice could not wait for the pacer. */
+    /* Set by the fetcher. */
+    bool is_running;
+    uint64_t cpu_us;
+    uint64_t disk_us;    /* The time for which it waited for the disk. */
+    uint64_t file_bytes; /* Read from data files. */
 };
 
 /* Reads the disk away from the node's thread (node/router/fetching.h). */
@@ -35,6 +43,8 @@ struct fetcher {
     bool (*end_try)(void *context, struct engine_miss *out_miss);
     /* Starts the fetch, and calls router_fetched when it has ended. */
     void (*start)(void *context, struct fetch *fetch);
+    /* Takes a started slice back, without router_fetched. Waits for `run` if that has begun. */
+    void (*cancel)(void *context, struct fetch *fetch);
 };
 
 struct env {

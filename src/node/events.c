@@ -170,12 +170,6 @@ static void snapshot_installed(void *owner, struct replica *replica, raft_index 
     requests_jumped(node->router, replica, index);
 }
 
-static void scan_reads(void *owner, struct bytes from, struct bulk_read read)
-{
-    struct node *node = owner;
-    fetching_for_scan(node->router, from, read);
-}
-
 struct groups_events node_groups_events(struct node *node)
 {
     return (struct groups_events){
@@ -196,6 +190,5 @@ struct groups_events node_groups_events(struct node *node)
         .role_changed = role_changed,
         .replica_fenced = replica_fenced,
         .snapshot_installed = snapshot_installed,
-        .scan_reads = scan_reads,
     };
 }

@@ -2,6 +2,7 @@
 #include "node/node.h"
 
 #include "base/os/heap.h"
+#include "node/background/bulk_scan.h"
 #include "node/context/context.h"
 #include "node/control/backup/cut.h"
 #include "node/control/backup/log_feed.h"
@@ -26,6 +27,8 @@ int node_start(const struct node_options *options,
 {
     struct node *node = heap_alloc(sizeof *node);
     node->ctx = node_context_new(options, env);
+    node->ctx->pacer = pacer_new(node->ctx);
+    node->ctx->scans = bulk_scans_new(node->ctx);
     node->links = links_new(node->ctx, node_links_events(node));
     node->groups = groups_new(node->ctx, node->links, node_groups_events(node));
     node->router = router_new(node->ctx, node->links, node->groups);
@@ -66,6 +69,8 @@ void node_free(struct node *node)
     leaderless_shards_free(node->leaderless);
     router_free(node->router);
     groups_free(node->groups);
+    bulk_scans_free(node->ctx->scans);
+    pacer_free(node->ctx->pacer);
     node_context_free(node->ctx);
     heap_free(node);
 }

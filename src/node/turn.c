@@ -2,6 +2,7 @@
 #include "base/mark.h"
 #include "base/min_max.h"
 #include "base/os/log.h"
+#include "node/background/bulk_scan.h"
 #include "node/context/context.h"
 #include "node/control/backup/cut.h"
 #include "node/control/backup/log_feed.h"
@@ -131,6 +132,22 @@ static void start_groups(struct node *node)
 #define RUN(part, work, deadline)           work(node->part);
 #define NOTE_DEADLINE(part, work, deadline) at_ms = min_u64(at_ms, deadline(node->part));
 
+/* A job takes the result of one slice and has the next one started within the same turn. */
+static void run_member_tasks(struct node *node)
+{
+    bulk_scans_finish(node->ctx->scans);
+    if (node->ctx->failure != Q_OK) {
+        return;
+    }
+    MEMBER_TASKS(RUN)
+    if (bulk_scans_deadline(node->ctx->scans) != UINT64_MAX) {
+        if (requests_load(node->router).count > 0) {
+            pacer_note_requests(node->ctx->pacer);
+        }
+        bulk_scans_start(node->ctx->scans);
+    }
+}
+
 static void start_log(struct node *node)
 {
     struct node_context *ctx = node->ctx;
@@ -216,7 +233,7 @@ static void run_turn(struct node *node)
         start_groups(node);
     }
     if (node->ctx->booted && node->ctx->failure == Q_OK) {
-        MEMBER_TASKS(RUN)
+        run_member_tasks(node);
     }
     REQUEST_TASKS(RUN)
     if (node->ctx->booted) {
@@ -256,6 +273,7 @@ uint64_t node_next_deadline(const struct node *node)
     REQUEST_TASKS(NOTE_DEADLINE)
     if (node->ctx->booted) {
         MEMBER_TASKS(NOTE_DEADLINE)
+        at_ms = min_u64(at_ms, bulk_scans_deadline(node->ctx->scans));
         at_ms = min_u64(at_ms, linger_deadline(node->groups));
         at_ms = min_u64(at_ms, gathering_deadline(node->groups));
         at_ms = min_u64(at_ms, compaction_deadline(node->control));

@@ -1,14 +1,18 @@
 #include "server/fetch_threads.h"
 
 #include "base/check.h"
+#include "base/os/clock.h"
+#include "base/os/cpu_clock.h"
 #include "base/os/heap.h"
 #include "base/os/thread.h"
 #include "node/node.h"
 #include "node/router/fetching.h"
 #include "server/allocator.h"
+#include "store/rocks_below_table.h"
 #include "store/rocks_fetch.h"
 
 #include <pthread.h>
+#include <sys/resource.h>
 
 /* Reads that the disk has at a time. */
 #define THREADS_MAX 16
@@ -23,25 +27,52 @@ struct fetch_threads {
     size_t fetch_count; /* Started, and not reported yet. */
     pthread_mutex_t mutex;
     pthread_cond_t has_work;
+    pthread_cond_t has_result;
     /* Under the mutex. */
     struct list waiting;
     struct list done;
     bool is_closing;
 };
 
+static long sleep_count(void)
+{
+    struct rusage used = {0};
+    (void)getrusage(RUSAGE_THREAD, &used); /* It cannot fail for this thread. */
+    return used.ru_nvcsw;
+}
+
+/* A thread that read no file or never slept has waited for a core, and not for the disk. */
+static void run_slice(struct fetch *fetch)
+{
+    const uint64_t bytes_before = rocks_reads_of_thread().bytes;
+    const long sleeps_before = sleep_count();
+    const uint64_t began_us = clock_monotonic_us();
+    const uint64_t cpu_before_us = cpu_clock_us(pthread_self());
+    fetch->run(fetch);
+    fetch->cpu_us = cpu_clock_us(pthread_self()) - cpu_before_us;
+    const uint64_t took_us = clock_monotonic_us() - began_us;
+    fetch->file_bytes = rocks_reads_of_thread().bytes - bytes_before;
+    if (fetch->file_bytes > 0 && took_us > fetch->cpu_us && sleep_count() != sleeps_before) {
+        fetch->disk_us = took_us - fetch->cpu_us;
+    }
+}
+
 /* With the mutex, which is let go meanwhile. */
 static void run_first(struct fetch_threads *threads)
 {
     struct fetch *fetch = LIST_ITEM(threads->waiting.next, struct fetch, link);
     list_remove(&fetch->link);
+    fetch->is_running = true;
     (void)pthread_mutex_unlock(&threads->mutex);
-    if (fetch->is_bulk) {
-        rocks_read_ahead(threads->rocks, fetch->miss.key, fetch->miss.to, fetch->ahead);
+    if (fetch->run != NULL) {
+        run_slice(fetch);
     } else {
         fetch->has_failed = !rocks_fetch(threads->rocks, &fetch->miss, fetch->ahead);
     }
     (void)pthread_mutex_lock(&threads->mutex);
+    fetch->is_running = false;
     list_append(&threads->done, &fetch->link);
+    (void)pthread_cond_signal(&threads->has_result);
     (void)uv_async_send(&threads->wakeup);
 }
 
@@ -120,10 +151,23 @@ static void start(void *context, struct fetch *fetch)
     (void)pthread_cond_signal(&threads->has_work);
 }
 
+static void cancel(void *context, struct fetch *fetch)
+{
+    struct fetch_threads *threads = context;
+    (void)pthread_mutex_lock(&threads->mutex);
+    while (fetch->is_running) {
+        (void)pthread_cond_wait(&threads->has_result, &threads->mutex);
+    }
+    threads->fetch_count -= !list_is_empty(&fetch->link);
+    list_remove(&fetch->link);
+    (void)pthread_mutex_unlock(&threads->mutex);
+}
+
 static void closed(uv_handle_t *handle)
 {
     struct fetch_threads *threads = handle->data;
     (void)pthread_cond_destroy(&threads->has_work);
+    (void)pthread_cond_destroy(&threads->has_result);
     (void)pthread_mutex_destroy(&threads->mutex);
     heap_free(threads);
 }
@@ -133,13 +177,14 @@ struct fetch_threads *fetch_threads_new(struct loop *loop,
                                         struct node *const *node)
 {
     struct fetch_threads *threads = heap_alloc(sizeof *threads);
-    threads->fetcher = (struct fetcher){threads, is_slow, begin_try, end_try, start};
+    threads->fetcher = (struct fetcher){threads, is_slow, begin_try, end_try, start, cancel};
     threads->rocks = rocks;
     threads->node = node;
     list_init(&threads->waiting);
     list_init(&threads->done);
     Q_CHECK(pthread_mutex_init(&threads->mutex, NULL) == 0);
     Q_CHECK(pthread_cond_init(&threads->has_work, NULL) == 0);
+    Q_CHECK(pthread_cond_init(&threads->has_result, NULL) == 0);
     Q_CHECK(uv_async_init(loop_uv(loop), &threads->wakeup, report) == 0);
     threads->wakeup.data = threads;
     return threads;

@@ -1,4 +1,5 @@
-/* The node's fetcher (node/env.h): threads that read missed blocks into RocksDB's cache.
+/* The node's fetcher (node/env.h): threads that read missed blocks into RocksDB's cache, and run
+ * the slices of bulk scans.
  *
  * They start when they are needed. libuv's pool is not used: it has four threads, and name lookups
  * and password hashes would queue behind the disk.

@@ -1,5 +1,6 @@
 /* Metrics of the process, under the names that all exporters use. */
 #include "front/metrics.h"
+#include "node/background/bulk_scan.h"
 #include "node/context/log_memory.h"
 #include "node/router/fetching.h"
 #include "server/allocator.h"
@@ -80,6 +81,14 @@ static void print_table(const struct server *server, struct buf *out)
                    "Blocks that the event loop has read from data files.", (double)reads.blocks);
     metrics_number(out, "quorate_storage_loop_read_bytes_total", "counter",
                    "Bytes of those blocks.", (double)reads.bytes);
+    const struct bulk_scan_totals scans = bulk_scans_totals(server->node->ctx);
+    metrics_number(out, "quorate_storage_background_read_bytes_total", "counter",
+                   "Bytes that background jobs have read from data files.",
+                   (double)scans.file_bytes);
+    metrics_number(out, "quorate_background_slices_total", "counter",
+                   "Slices of background jobs that worker threads have run.", (double)scans.slices);
+    metrics_number(out, "quorate_background_cpu_seconds_total", "counter",
+                   "CPU time of those slices.", (double)scans.cpu_us / 1e6);
 }
 
 static void print_memory(const struct server *server, struct buf *out)

@@ -15,6 +15,7 @@
 #include "front/http/http_overflow.h"
 #include "front/receiver.h"
 #include "front/turn.h"
+#include "node/background/pacer.h"
 #include "node/context/apply_timer.h"
 #include "node/control/map/removal.h"
 #include "node/control/membership/claims.h"
@@ -106,8 +107,8 @@ static void log_job_done(void *context, int result)
         server_check_directory(server);
     }
     histogram_add(&server->metrics.log_writes, worker_took_us(server->log_thread));
-    disk_allowance_note_sync(&server->disk_allowance, clock_monotonic_ms(),
-                             worker_took_us(server->log_thread));
+    pacer_note_sync(node_pacer(server->node->ctx), clock_monotonic_ms(),
+                    worker_took_us(server->log_thread));
     node_log_done(server->node, result);
     slow_disk_note_write(server->node->control, worker_took_us(server->log_thread));
 }
@@ -124,7 +125,7 @@ static void pace_store(struct server *server)
     const struct rocks_foreground foreground = {
         .reads = table.hits + table.misses,
         .written = table.written,
-        .disk_percent = disk_allowance_percent(&server->disk_allowance, clock_monotonic_ms())};
+        .disk_percent = pacer_disk_percent(node_pacer(server->node->ctx), clock_monotonic_ms())};
     rocks_note_foreground(server->rocks, foreground);
 }
 

@@ -2,7 +2,6 @@
 #ifndef Q_SERVER_SERVER_PRIVATE_H
 #define Q_SERVER_SERVER_PRIVATE_H
 
-#include "base/disk_allowance.h"
 #include "front/metrics.h"
 #include "front/session.h"
 #include "net/control_link.h"
@@ -72,7 +71,6 @@ struct server {
     struct files *files;
     struct engine *rocks;
     struct engine *table; /* In front of `rocks`: what the node sees. */
-    struct disk_allowance disk_allowance;
     struct flush_thread flush_thread;
     struct flush_thread ingest_thread;
     struct fetch_threads *fetch_threads;

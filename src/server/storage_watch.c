@@ -3,6 +3,7 @@
 #include "base/min_max.h"
 #include "base/os/clock.h"
 #include "base/os/log.h"
+#include "node/background/pacer.h"
 #include "node/raft/disk_space.h"
 #include "node/raft/log_sender.h"
 #include "server/server_private.h"
@@ -187,7 +188,7 @@ void storage_watch_print(const struct server *server, struct buf *out)
                    status.level != DISK_OK);
     metrics_number(out, "quorate_background_disk_ratio", "gauge",
                    "Share of the time in which background work may use the disk.",
-                   disk_allowance_percent(&server->disk_allowance, clock_monotonic_ms()) / 100.0);
+                   pacer_disk_percent(node_pacer(server->node->ctx), clock_monotonic_ms()) / 100.0);
     metrics_number(out, "quorate_log_retained_bytes", "gauge",
                    "Log kept on disk only for replicas that lag.", (double)status.retained_bytes);
     metrics_number(out, "quorate_catch_up_bytes_total", "counter",

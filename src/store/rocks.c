@@ -36,9 +36,6 @@
 
 /* A fetch reads ahead by at most this part of the cache. */
 #define AHEAD_PART 16
-/* Reading ahead through deleted rows ends after so many in a row, or this multiple of its size. */
-#define AHEAD_DELETED_MAX 16384
-#define AHEAD_READ_FACTOR 4
 /* Below the table, this part of the cache's memory goes to the filter of all keys. */
 #define FILTER_PART 4
 
@@ -64,6 +61,7 @@ struct rocks {
     struct rocks_loader *loader; /* Below the table, or NULL. */
     struct reclaimer *reclaimer; /* Likewise. */
     struct rocks_filter *filter; /* Likewise. */
+    bool is_reader;              /* It borrows `db`, and owns nothing. */
     size_t cache_size;
     struct disk_speed speed;
     struct read_timer timer;
@@ -87,6 +85,7 @@ struct engine_iterator {
     rocksdb_perfcontext_t *counters;
     char *to; /* RocksDB borrows the bound. */
     size_t to_size;
+    pthread_t thread;  /* Whose `counters` it has. */
     struct buf passed; /* Owned: where it began or was last, if it may miss. */
     uint64_t skipped;
     bool may_miss;
@@ -382,6 +381,7 @@ static struct engine_iterator *rocks_iterator_new(struct engine *engine,
     iterator->is_done = to.size > 0 && bytes_compare(from, to) >= 0;
     iterator->iterator = rocksdb_create_iterator(rocks_of(engine)->db, iterator->read);
     iterator->counters = thread_counters();
+    iterator->thread = pthread_self();
     if (!iterator->is_done) {
         const uint64_t skipped_before = skipped_by_thread(iterator);
         read_timer_begin(&iterator->rocks->timer);
@@ -426,6 +426,11 @@ static bool rocks_iterator_next(struct engine_iterator *iterator)
         return false;
     }
     struct rocks *rocks = iterator->rocks;
+    if (rocks->is_reader && !pthread_equal(iterator->thread, pthread_self())) {
+        rocksdb_perfcontext_destroy(iterator->counters);
+        iterator->counters = thread_counters();
+        iterator->thread = pthread_self();
+    }
     const uint64_t skipped_before = skipped_by_thread(iterator);
     if (iterator->is_started && rocks->attempt.is_on && !iterator->may_miss) {
         read_timer_begin(&rocks->timer);
@@ -475,9 +480,19 @@ static const char *rocks_error_text(const struct engine *engine)
     return atomic_load(&rocks->has_write_error) ? rocks->write_error : rocks->read_error;
 }
 
+static struct engine *rocks_reader_new(struct engine *engine)
+{
+    struct rocks *reader = heap_alloc(sizeof *reader);
+    reader->engine.ops = engine->ops;
+    reader->db = rocks_of(engine)->db;
+    reader->is_reader = true;
+    return &reader->engine;
+}
+
 static void rocks_close(struct engine *engine)
 {
-    if (engine == NULL) {
+    if (engine == NULL || rocks_of(engine)->is_reader) {
+        heap_free(engine);
         return;
     }
     struct rocks *rocks = rocks_of(engine);
@@ -534,6 +549,7 @@ static int open_in(const char *directory,
         .close = rocks_close,
         .prefetch = rocks_prefetch,
         .may_have = rocks_may_have,
+        .reader_new = rocks_reader_new,
     };
     struct rocks *rocks = heap_alloc(sizeof *rocks);
     rocks->engine.ops = &ops;
@@ -675,28 +691,6 @@ bool rocks_fetch(struct engine *engine, const struct engine_miss *miss, size_t a
     const bool is_done = text == NULL;
     rocksdb_free(text);
     return is_done;
-}
-
-void rocks_read_ahead(struct engine *engine, struct bytes from, struct bytes to, size_t size)
-{
-    rocksdb_readoptions_t *read = new_read_options(READ_TIER_ALL);
-    rocksdb_readoptions_set_fill_cache(read, 0);
-    rocksdb_readoptions_set_iterate_upper_bound(read, text_of(to), to.size);
-    rocksdb_readoptions_set_max_skippable_internal_keys(read, AHEAD_DELETED_MAX);
-    rocksdb_iterator_t *iterator = rocksdb_create_iterator(rocks_of(engine)->db, read);
-    rocksdb_iter_seek(iterator, text_of(from), from.size);
-    rocksdb_perfcontext_t *counters = thread_counters();
-    rocksdb_perfcontext_reset(counters);
-    size_t passed = 0;
-    while (passed < size && rocksdb_iter_valid(iterator) &&
-           rocksdb_perfcontext_metric(counters, rocksdb_block_read_byte) <
-               AHEAD_READ_FACTOR * size) {
-        passed += row_size(iterator);
-        rocksdb_iter_next(iterator);
-    }
-    rocksdb_perfcontext_destroy(counters);
-    rocksdb_iter_destroy(iterator);
-    rocksdb_readoptions_destroy(read);
 }
 
 struct rocks_reads rocks_reads_of_thread(void)

@@ -19,8 +19,5 @@ bool rocks_end_try(struct engine *engine, struct engine_miss *out_miss);
 /* From any thread: brings the missed block into the cache, and about `ahead` bytes of the rows
  * behind it. False when that failed. */
 bool rocks_fetch(struct engine *engine, const struct engine_miss *miss, size_t ahead);
-/* From any thread: brings about `size` bytes of the rows [from, to) into the kernel's cache. The
- * block cache has too little room for data. Errors are left for the real read to report. */
-void rocks_read_ahead(struct engine *engine, struct bytes from, struct bytes to, size_t size);
 
 #endif

@@ -6,6 +6,7 @@
 #include <stdint.h>
 
 /* Of a thread that is running; 0 when the system does not tell. */
+uint64_t cpu_clock_us(pthread_t thread);
 uint64_t cpu_clock_ms(pthread_t thread);
 
 #endif

@@ -19,6 +19,8 @@
 #define FEW_PAGES 127
 /* The range also ends with the slot in which so many bytes are deferred. */
 #define DEFERRED_SIZE_MAX ((size_t)256 * 1024)
+/* The copy is given up if a scan hangs while the keys of so many bytes are written. */
+#define WRITES_SIZE_MAX ((size_t)32 * 1024 * 1024)
 /* SLOT_COPY_DIRTY_ROWS_MAX with the tiny pages of tests (machine.purge_max). */
 #define TINY_DIRTY_ROWS_MAX 16
 #define NO_TARGET           UINT16_MAX
@@ -50,7 +52,13 @@ struct tracked_tree {
 };
 
 struct slot_copy {
-    struct machine *machine; /* Borrowed. */
+    struct machine *machine; /* Borrowed. A scan uses the next three instead. */
+    struct engine *engine;
+    struct handover handover; /* Owned; only its tables and index are up to date. */
+    group_id group;
+    bool is_scanning;
+    struct slot_copy_status status_before; /* As of the start of that scan. */
+    struct buf writes;                     /* During it: kind u8, sized key, value size u32. */
     struct slot_copy_status status;
     enum phase phase;
     struct storage_key cursor; /* The scan has passed the rows below it. */
@@ -170,7 +178,7 @@ static struct bytes key_of_row(struct bytes name)
 
 static uint16_t target_of(const struct slot_copy *copy, struct bytes key)
 {
-    const struct handover *handover = &copy->machine->handover;
+    const struct handover *handover = &copy->handover;
     const uint32_t after = placement_index_of_key(&handover->tables->after, key);
     const bool moves = after != handover->index &&
                        placement_index_of_key(&handover->tables->before, key) == handover->index;
@@ -208,8 +216,8 @@ static void emit_row(struct slot_copy *copy, uint16_t target, struct bytes name,
 /* A request id names only its slot, so it goes to every shard that may get keys of that slot. */
 static void emit_id(struct slot_copy *copy, struct bytes name, struct bytes value)
 {
-    const struct placement *after = &copy->machine->handover.tables->after;
-    const uint32_t only = copy->machine->handover.tables->has_whole_slots
+    const struct placement *after = &copy->handover.tables->after;
+    const uint32_t only = copy->handover.tables->has_whole_slots
                               ? after->points[placement_place_of(after, slot_of_row(name))].index
                               : NO_TARGET;
     for (uint16_t target = 0; target < copy->target_count; target++) {
@@ -281,13 +289,11 @@ static void adopt(struct slot_copy *copy,
 
 static void scan_page_range(struct slot_copy *copy, struct tracked_tree *tree)
 {
-    struct machine *machine = copy->machine;
     uint8_t rooms[2][STORAGE_KEY_PAGE_SIZE];
-    const struct engine_ops *ops = machine->engine->ops;
-    struct engine_iterator *iterator =
-        ops->iterator_new(machine->engine, NULL,
-                          storage_key_page(rooms[0], machine->group, tree->id, tree->scan_from),
-                          storage_key_page(rooms[1], machine->group, tree->id, tree->scan_end));
+    const struct engine_ops *ops = copy->engine->ops;
+    struct engine_iterator *iterator = ops->iterator_new(
+        copy->engine, NULL, storage_key_page(rooms[0], copy->group, tree->id, tree->scan_from),
+        storage_key_page(rooms[1], copy->group, tree->id, tree->scan_end));
     while (tree->scan_from < tree->scan_end && has_budget(copy)) {
         uint64_t id = 0;
         uint64_t number = tree->scan_end - 1;
@@ -303,21 +309,20 @@ static void scan_page_range(struct slot_copy *copy, struct tracked_tree *tree)
 
 static void scan_pages(struct slot_copy *copy, struct tracked_tree *tree)
 {
-    struct machine *machine = copy->machine;
     const uint64_t before = copy->status.produced;
     if (tree->scan_end > FEW_PAGES + 1) {
         scan_page_range(copy, tree);
     }
     for (; tree->scan_from < tree->scan_end && has_budget(copy); tree->scan_from++) {
         uint8_t room[STORAGE_KEY_PAGE_SIZE];
-        struct value page;
-        fail(copy,
-             row_read(machine, storage_key_page(room, machine->group, tree->id, tree->scan_from),
-                      &page));
-        if (page.exists) {
-            emit_page(copy, tree, tree->scan_from, page.contents);
+        struct engine_value page;
+        const int err = engine_get(
+            copy->engine, storage_key_page(room, copy->group, tree->id, tree->scan_from), &page);
+        if (err == Q_OK) {
+            emit_page(copy, tree, tree->scan_from, page.bytes);
+            engine_value_release(copy->engine, &page);
         }
-        value_release(machine, &page);
+        fail(copy, err == Q_ENOTFOUND ? Q_OK : err);
     }
     tree->scanned_size += copy->status.produced - before;
     if (tree->scan_from == tree->scan_end) {
@@ -392,7 +397,7 @@ static void set_end(struct slot_copy *copy, uint16_t end)
 {
     copy->status.end = end;
     copy->status.is_end_final = true;
-    handover_takers(&copy->machine->handover, copy->status.from, end, copy->is_target);
+    handover_takers(&copy->handover, copy->status.from, end, copy->is_target);
 }
 
 /* False: the range ends before that slot. */
@@ -435,9 +440,9 @@ static void skip_staying_slots(struct slot_copy *copy)
 {
     const uint16_t slot = slot_of_row(storage_key_bytes(&copy->cursor));
     const uint16_t end = copy->status.is_end_final ? copy->status.end : SLOT_COUNT;
-    const uint16_t next = handover_next_leaving(&copy->machine->handover, slot);
+    const uint16_t next = handover_next_leaving(&copy->handover, slot);
     if (next > slot && slot + 1 < end) {
-        storage_key_slot(&copy->cursor, copy->machine->group, SPACE_KEY,
+        storage_key_slot(&copy->cursor, copy->group, SPACE_KEY,
                          next < end ? next : (uint16_t)(end - 1));
     }
 }
@@ -445,13 +450,12 @@ static void skip_staying_slots(struct slot_copy *copy)
 /* Goes on from the cursor. True at the end of the range. */
 static bool scan(struct slot_copy *copy, enum space space)
 {
-    struct machine *machine = copy->machine;
     struct storage_key to;
-    storage_key_slot(&to, machine->group, space,
+    storage_key_slot(&to, copy->group, space,
                      copy->status.is_end_final ? copy->status.end : SLOT_COUNT);
-    const struct engine_ops *ops = machine->engine->ops;
+    const struct engine_ops *ops = copy->engine->ops;
     struct engine_iterator *iterator = ops->iterator_new(
-        machine->engine, NULL, storage_key_bytes(&copy->cursor), storage_key_bytes(&to));
+        copy->engine, NULL, storage_key_bytes(&copy->cursor), storage_key_bytes(&to));
     while (has_budget(copy) && ops->iterator_next(iterator) &&
            extend_to(copy, slot_of_row(ops->iterator_key(iterator)))) {
         const struct bytes name = ops->iterator_key(iterator);
@@ -516,7 +520,7 @@ static void emit_garbage(struct slot_copy *copy)
 static void enter(struct slot_copy *copy, enum phase phase, enum space space)
 {
     copy->phase = phase;
-    storage_key_slot(&copy->cursor, copy->machine->group, space, copy->status.from);
+    storage_key_slot(&copy->cursor, copy->group, space, copy->status.from);
 }
 
 /* Keys come before orphans, which a renamed key may adopt. False: nothing is dirty. */
@@ -541,25 +545,19 @@ static bool step(struct slot_copy *copy, bool is_frozen)
         (copy->machine->purge_max > 0 ? TINY_DIRTY_ROWS_MAX : SLOT_COPY_DIRTY_ROWS_MAX)) {
         return send_change(copy);
     }
+    if (slot_copy_needs_scan(copy)) {
+        return false;
+    }
     if (!list_is_empty(&copy->unscanned)) {
         scan_pages(copy, tree_of(copy->unscanned.next));
         return true;
     }
-    if (copy->phase >= PHASE_CHANGES && send_change(copy)) {
+    if (send_change(copy)) {
         return true;
     }
     switch (copy->phase) {
     case PHASE_KEYS:
-        skip_staying_slots(copy);
-        if (scan(copy, SPACE_KEY)) {
-            enter(copy, PHASE_IDS, SPACE_ID);
-        }
-        break;
-    case PHASE_IDS:
-        if (scan(copy, SPACE_ID)) {
-            enter(copy, PHASE_CHANGES, SPACE_END);
-        }
-        break;
+    case PHASE_IDS: return false;
     case PHASE_CHANGES:
         if (is_frozen) {
             collect_garbage(copy);
@@ -589,6 +587,8 @@ struct slot_copy *slot_copy_new(struct machine *machine, uint16_t end, size_t si
     Q_CHECK(machine->slot_copy == NULL && size_max > 0 && (end == 0 || end > handover->passed));
     struct slot_copy *copy = heap_alloc(sizeof *copy);
     copy->machine = machine;
+    copy->group = machine->group;
+    handover_copy(&copy->handover, handover);
     copy->status.from = handover->passed;
     copy->status.end = (uint16_t)(handover->passed + 1);
     copy->size_max = size_max;
@@ -621,6 +621,8 @@ void slot_copy_free(struct slot_copy *copy)
         buf_deinit(&copy->records[i]);
     }
     buf_deinit(&copy->garbage);
+    buf_deinit(&copy->writes);
+    handover_deinit(&copy->handover);
     heap_free(copy->records);
     heap_free(copy->is_target);
     heap_free(copy);
@@ -628,7 +630,7 @@ void slot_copy_free(struct slot_copy *copy)
 
 const struct slot_copy_status *slot_copy_status(const struct slot_copy *copy)
 {
-    return &copy->status;
+    return copy->is_scanning ? &copy->status_before : &copy->status;
 }
 
 bool slot_copy_has_target(const struct slot_copy *copy, uint16_t target)
@@ -641,38 +643,68 @@ struct buf *slot_copy_records(struct slot_copy *copy, uint16_t target)
     return &copy->records[target];
 }
 
-struct bytes slot_copy_position(const struct slot_copy *copy, uint8_t room[STORAGE_KEY_PAGE_SIZE])
+static int end_work(struct slot_copy *copy)
 {
-    if (list_is_empty(&copy->unscanned)) {
-        return storage_key_bytes(&copy->cursor);
-    }
-    const struct tracked_tree *tree = tree_of(copy->unscanned.next);
-    return storage_key_page(room, copy->machine->group, tree->id, tree->scan_from);
+    copy->status.is_scanned = copy->phase >= PHASE_CHANGES && list_is_empty(&copy->unscanned);
+    return copy->err;
 }
 
 int slot_copy_produce(struct slot_copy *copy, size_t size, bool is_frozen)
 {
-    Q_CHECK(copy->machine->overlay.operation_count == 0 && !copy->status.is_broken);
+    Q_CHECK(copy->machine->overlay.operation_count == 0 && !copy->status.is_broken &&
+            !copy->is_scanning);
+    copy->engine = copy->machine->engine;
     copy->work_end = copy->work + size;
     bool has_more = true;
     while (has_more && has_budget(copy)) {
         has_more = step(copy, is_frozen);
     }
-    copy->status.is_scanned = copy->phase >= PHASE_CHANGES && list_is_empty(&copy->unscanned);
-    return copy->err;
+    return end_work(copy);
+}
+
+/* A small collection that turns up after the scan of the keys has just been written. */
+bool slot_copy_needs_scan(const struct slot_copy *copy)
+{
+    return copy->phase < PHASE_CHANGES || (!list_is_empty(&copy->unscanned) &&
+                                           tree_of(copy->unscanned.next)->scan_end > FEW_PAGES + 1);
+}
+
+void slot_copy_begin_scan(struct slot_copy *copy)
+{
+    Q_CHECK(copy->machine->overlay.operation_count == 0 && !copy->is_scanning);
+    copy->status_before = copy->status;
+    copy->is_scanning = true;
+}
+
+int slot_copy_scan(struct slot_copy *copy, struct engine *view, size_t size)
+{
+    copy->engine = view;
+    copy->work_end = copy->work + size;
+    while (slot_copy_needs_scan(copy) && has_budget(copy)) {
+        if (!list_is_empty(&copy->unscanned)) {
+            scan_pages(copy, tree_of(copy->unscanned.next));
+        } else if (copy->phase == PHASE_KEYS) {
+            skip_staying_slots(copy);
+            if (scan(copy, SPACE_KEY)) {
+                enter(copy, PHASE_IDS, SPACE_ID);
+            }
+        } else if (scan(copy, SPACE_ID)) {
+            enter(copy, PHASE_CHANGES, SPACE_END);
+        }
+    }
+    return end_work(copy);
 }
 
 /* ---- writes ---- */
 
 static bool is_in_range(const struct slot_copy *copy, uint16_t slot)
 {
-    return slot >= copy->status.from && slot < copy->status.end;
+    return slot >= slot_copy_status(copy)->from && slot < slot_copy_status(copy)->end;
 }
 
 /* Whether the row moves, and no scan will meet it. A target evicts request ids by itself. */
-static bool makes_dirty(const struct slot_copy *copy, const struct engine_operation *operation)
+static bool makes_dirty(const struct slot_copy *copy, uint8_t kind, struct bytes name)
 {
-    const struct bytes name = operation->key;
     uint64_t id = 0;
     uint64_t number = 0;
     if (storage_key_page_split(name, &id, &number)) {
@@ -680,16 +712,15 @@ static bool makes_dirty(const struct slot_copy *copy, const struct engine_operat
         return tree != NULL && (number < tree->scan_from || number >= tree->scan_end);
     }
     const uint8_t space = name.data[sizeof(group_id)];
-    const bool is_new_id = space == SPACE_ID && operation->kind == ENGINE_PUT;
+    const bool is_new_id = space == SPACE_ID && kind == ENGINE_PUT;
     return (space == SPACE_KEY || is_new_id) && is_in_range(copy, slot_of_row(name)) &&
            bytes_compare(name, storage_key_bytes(&copy->cursor)) < 0 &&
            (is_new_id || target_of(copy, key_of_row(name)) != NO_TARGET);
 }
 
-static void mark_dirty(struct slot_copy *copy, const struct engine_operation *operation)
+static void mark_dirty(struct slot_copy *copy, struct bytes name, uint32_t size)
 {
-    struct tracked_row *row = find_or_add_row(copy, operation->key);
-    const uint32_t size = (uint32_t)(operation->key.size + operation->value.size);
+    struct tracked_row *row = find_or_add_row(copy, name);
     if (row->dirty_size == 0) {
         const bool is_key = row->name[sizeof(group_id)] == SPACE_KEY;
         list_remove(&row->link);
@@ -703,15 +734,41 @@ static void mark_dirty(struct slot_copy *copy, const struct engine_operation *op
     }
 }
 
+static void track(struct slot_copy *copy, uint8_t kind, struct bytes name, uint32_t value_size)
+{
+    if (copy->phase > PHASE_CHANGES) {
+        return;
+    }
+    if (kind == ENGINE_DELETE_RANGE) {
+        copy->status.is_broken |= name.data[sizeof(group_id)] == SPACE_KEY;
+    } else if (makes_dirty(copy, kind, name)) {
+        mark_dirty(copy, name, (uint32_t)name.size + value_size);
+    }
+}
+
+void slot_copy_end_scan(struct slot_copy *copy)
+{
+    copy->is_scanning = false;
+    copy->status.is_broken |= buf_size(&copy->writes) >= WRITES_SIZE_MAX;
+    for (struct reader r = reader_of(buf_bytes(&copy->writes)); reader_left(&r) > 0;) {
+        const uint8_t kind = read_u8(&r);
+        const struct bytes name = read_sized(&r);
+        track(copy, kind, name, read_u32(&r));
+    }
+    buf_deinit(&copy->writes);
+}
+
 Q_NOINLINE void slot_copy_track(struct slot_copy *copy,
                                 const struct engine_operation *operations,
                                 size_t count)
 {
-    for (size_t i = 0; i < count && copy->phase <= PHASE_CHANGES; i++) {
-        if (operations[i].kind == ENGINE_DELETE_RANGE) {
-            copy->status.is_broken |= operations[i].key.data[sizeof(group_id)] == SPACE_KEY;
-        } else if (makes_dirty(copy, &operations[i])) {
-            mark_dirty(copy, &operations[i]);
+    for (const struct engine_operation *at = operations; count > 0; count--, at++) {
+        if (!copy->is_scanning) {
+            track(copy, (uint8_t)at->kind, at->key, (uint32_t)at->value.size);
+        } else if (buf_size(&copy->writes) < WRITES_SIZE_MAX) {
+            buf_append_uint(&copy->writes, at->kind, 1);
+            buf_append_sized(&copy->writes, at->key);
+            buf_append_uint(&copy->writes, at->value.size, 4);
         }
     }
 }

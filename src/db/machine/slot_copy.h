@@ -46,11 +46,21 @@ const struct slot_copy_status *slot_copy_status(const struct slot_copy *copy);
 bool slot_copy_has_target(const struct slot_copy *copy, uint16_t target);
 /* The records for a target. The caller takes them out. */
 struct buf *slot_copy_records(struct slot_copy *copy, uint16_t target);
-/* Appends records, until it has read about `size` bytes or none is left. `is_frozen`: no client or
- * transaction can change the range any more. Q_OK or the engine's error. */
+/* Appends the records of changes, until it has read about `size` bytes, none is left, or a scan
+ * must come first. `is_frozen`: no client or transaction can change the range any more. Q_OK or the
+ * engine's error. */
 int slot_copy_produce(struct slot_copy *copy, size_t size, bool is_frozen);
-/* The row at which an unfinished scan goes on. Valid until the copy or `room` changes. */
-struct bytes slot_copy_position(const struct slot_copy *copy, uint8_t room[STORAGE_KEY_PAGE_SIZE]);
+
+/* Whether the copy goes on with rows that may be on the disk, for which there is slot_copy_scan. */
+bool slot_copy_needs_scan(const struct slot_copy *copy);
+/* From here to slot_copy_end_scan, another thread may run slot_copy_scan. Meanwhile the status
+ * stands still, and only the last three functions below may be called besides. */
+void slot_copy_begin_scan(struct slot_copy *copy);
+/* Appends records until it has read about `size` bytes. `view` has the shard's rows as of
+ * slot_copy_begin_scan. Q_OK or its error. */
+int slot_copy_scan(struct slot_copy *copy, struct engine *view, size_t size);
+/* Tracks the writes that were made during the scan, as if they had followed it. */
+void slot_copy_end_scan(struct slot_copy *copy);
 
 /* Notes a batch that the machine writes to its engine. */
 void slot_copy_track(struct slot_copy *copy,

@@ -207,15 +207,16 @@ int stored_purge(
 /* ---- walking ---- */
 
 struct walk {
+    const struct engine_ops *ops;
     struct engine_iterator *iterator;
     uint64_t place;
     struct leaderless_record record;
 };
 
 /* The next key of the walk, taken apart. False at the end, or on *out_err. */
-static bool next_row(struct machine *machine, struct walk *walk, int *out_err)
+static bool next_row(struct walk *walk, int *out_err)
 {
-    const struct engine_ops *ops = machine->engine->ops;
+    const struct engine_ops *ops = walk->ops;
     if (!ops->iterator_next(walk->iterator)) {
         *out_err = ops->iterator_error(walk->iterator);
         return false;
@@ -237,31 +238,31 @@ static bool next_row(struct machine *machine, struct walk *walk, int *out_err)
     return *out_err == Q_OK;
 }
 
-static struct walk walk_from(struct machine *machine, uint64_t place)
+static struct walk walk_from(struct engine *engine, group_id group, uint64_t place)
 {
     struct storage_key from;
     struct storage_key to;
-    storage_key_at_place(&from, machine->group, place);
-    storage_key_space(&to, machine->group, SPACE_ELEMENT);
-    return (struct walk){.iterator = machine->engine->ops->iterator_new(machine->engine, NULL,
-                                                                        storage_key_bytes(&from),
-                                                                        storage_key_bytes(&to))};
+    storage_key_at_place(&from, group, place);
+    storage_key_space(&to, group, SPACE_ELEMENT);
+    return (struct walk){.ops = engine->ops,
+                         .iterator = engine->ops->iterator_new(
+                             engine, NULL, storage_key_bytes(&from), storage_key_bytes(&to))};
 }
 
-int stored_walk(struct machine *machine,
+int stored_walk(struct engine *engine,
+                group_id group,
                 uint64_t *place,
-                const struct vector *known,
                 size_t keys_max,
                 stored_visit_fn visit,
                 void *context)
 {
-    struct walk walk = walk_from(machine, *place);
+    struct walk walk = walk_from(engine, group, *place);
     uint64_t last_place = 0;
     size_t looked_at = 0;
     bool goes_on = true;
     int err = Q_OK;
     *place = 0;
-    while (next_row(machine, &walk, &err)) {
+    while (next_row(&walk, &err)) {
         /* Keys of one place go together: a cursor cannot point between them. */
         if ((!goes_on || looked_at >= keys_max) && walk.place != last_place) {
             *place = walk.place;
@@ -269,11 +270,9 @@ int stored_walk(struct machine *machine,
         }
         looked_at++;
         last_place = walk.place;
-        if (!leaderless_record_is_covered(&walk.record, known)) {
-            goes_on = visit(context, &walk.record) && goes_on;
-        }
+        goes_on = visit(context, &walk.record) && goes_on;
     }
-    machine->engine->ops->iterator_free(walk.iterator);
+    engine->ops->iterator_free(walk.iterator);
     return err;
 }
 
@@ -309,10 +308,10 @@ uint64_t stored_hash_one(const struct leaderless_record *record, hlc_time now, u
 
 int stored_hash(struct machine *machine, hlc_time now, uint64_t *out_hash)
 {
-    struct walk walk = walk_from(machine, 0);
+    struct walk walk = walk_from(machine->engine, machine->group, 0);
     uint64_t hash = 1; /* Of no keys. */
     int err = Q_OK;
-    while (next_row(machine, &walk, &err)) {
+    while (next_row(&walk, &err)) {
         if (!version_is_gone(&walk.record.version, now)) {
             hash = stored_hash_one(&walk.record, now, hash);
         }

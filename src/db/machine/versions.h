@@ -52,12 +52,12 @@ typedef void (*stored_forget_fn)(void *context, const struct leaderless_record *
 int stored_purge(
     struct machine *machine, hlc_time stable, size_t limit, stored_forget_fn tell, void *context);
 
-/* Visits versions that `known` does not cover, from *place on, until `visit` returns false or so
+/* Visits a group's versions from *place on, until `visit` returns false or so
  * many keys were looked at. *place is then the one to go on from, 0 at the end. */
 typedef bool (*stored_visit_fn)(void *context, const struct leaderless_record *record);
-int stored_walk(struct machine *machine,
+int stored_walk(struct engine *engine,
+                group_id group,
                 uint64_t *place,
-                const struct vector *known,
                 size_t keys_max,
                 stored_visit_fn visit,
                 void *context);

@@ -62,17 +62,30 @@ void node_fail(struct node_context *ctx, int err, const char *format, ...)
     (void)snprintf(ctx->failure_text, sizeof ctx->failure_text, "%s: %s", text, err_text(err));
 }
 
-void node_fail_storage(struct node_context *ctx, int err, const char *what)
+static void fail_engine(struct node_context *ctx,
+                        const struct engine *engine,
+                        int err,
+                        const char *what)
 {
-    const char *text = ctx->engine->ops->error_text(ctx->engine);
+    const char *text = engine->ops->error_text(engine);
     node_fail(ctx, err, "%s (%s)%s", what, text[0] != '\0' ? text : "no more is known",
               err == Q_ECORRUPT ? "; leave this node stopped and let the others go on" : "");
 }
 
+void node_fail_storage(struct node_context *ctx, int err, const char *what)
+{
+    fail_engine(ctx, ctx->engine, err, what);
+}
+
 void node_judge_read(struct node_context *ctx, int err)
 {
+    node_judge_read_of(ctx, ctx->engine, err);
+}
+
+void node_judge_read_of(struct node_context *ctx, const struct engine *reader, int err)
+{
     if (err == Q_ECORRUPT) {
-        node_fail_storage(ctx, err, "reading db/ failed");
+        fail_engine(ctx, reader, err, "reading db/ failed");
     }
 }
 

@@ -33,6 +33,8 @@ struct node_context {
     struct files *files;   /* Borrowed. */
     struct engine *engine; /* Borrowed. */
     struct wal *wal;       /* Owned. */
+    struct pacer *pacer;   /* Borrowed, like the next: see node/background. */
+    struct bulk_scans *scans;
     struct prng prng;
     struct identity identity;
     uint64_t incarnation_before; /* The incarnation of the previous start. */
@@ -72,5 +74,7 @@ void node_fail_storage(struct node_context *ctx, int err, const char *what);
 /* Checks the result of an engine read. Corruption stops the node, so that intact replicas serve the
  * data. Other errors may be transient, and are ignored. */
 void node_judge_read(struct node_context *ctx, int err);
+/* The same for a read through a reader of the engine. */
+void node_judge_read_of(struct node_context *ctx, const struct engine *reader, int err);
 
 #endif

@@ -14,6 +14,7 @@
 #include "node/leaderless/merging.h"
 #include "node/leaderless/moves/life_driver.h"
 #include "node/leaderless/private.h"
+#include "node/leaderless/repair/page_reader.h"
 #include "node/leaderless/repair/transfer.h"
 #include "node/leaderless/rounds/rounds.h"
 #include "node/raft/disk_space.h"
@@ -672,7 +673,7 @@ static bool is_kept_for_transfer(struct leaderless_replica *replica,
                                  uint64_t keep)
 {
     return replica->bytes / TRANSFER_KEEPS < keep && !log_memory_exceeds(replica->ctx, 75) &&
-           transfer_needs_write(replica, entry->dot);
+           page_readers_need_write(replica, entry->dot);
 }
 
 /* Drops entries from the front: those in no stream, and all up to `wanted` or beyond `keep` bytes.

@@ -14,6 +14,7 @@
 #include "node/leaderless/moves/predecessor.h"
 #include "node/leaderless/moves/successor.h"
 #include "node/leaderless/private.h"
+#include "node/leaderless/repair/page_reader.h"
 #include "node/leaderless/repair/transfer.h"
 #include "node/leaderless/rounds/rounds.h"
 #include "node/links/peers.h"
@@ -469,7 +470,7 @@ void leaderless_replica_free(struct leaderless_replica *replica)
     struct leaderless_shards *shards = replica->shards;
     struct route *route = groups_route(shards->groups, replica->group);
     transfer_stop(replica);
-    transfer_stop_sending(replica);
+    page_readers_stop(replica);
     life_driver_stop(replica);
     successor_stop(replica);
     scrub_leave(replica);

@@ -89,7 +89,7 @@ struct leaderless_replica {
     struct transfer_progress progress;
     struct transfer_resume resume;
     uint64_t transfer_at_ms; /* Peers cannot start another transfer before. */
-    struct list senders;     /* Owned: transfers from this replica (transfer_send.c). */
+    struct list senders;     /* Owned: scans of this replica (page_reader.h). */
     struct list stranded;    /* Owned: struct stranded_list, by origin. */
     struct leaderless_checks checks;
     struct leaderless_feed feed;

@@ -5,23 +5,16 @@
 #include "base/hash.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
+#include "node/background/bulk_scan.h"
 #include "node/context/context.h"
 #include "node/context/payload.h"
-#include "node/context/throttle.h"
 #include "node/raft/groups.h"
 #include "node/raft/liveness.h"
 #include "node/raft/private.h"
 #include "node/raft/replica.h"
 #include "node/raft/shard_clock.h"
 
-/* Hashed in one turn, whichever is reached first. */
-#define SLICE_BYTES ((size_t)256 * 1024)
-#define SLICE_ROWS  2000
-#define SLICE_MS    4 /* Of the rate. */
-/* All replicas hash at the same time, so no majority is undisturbed: a step that holds up no other
- * takes this part of the background rate, and twice as much for each one that waits. */
-#define LEISURE_PART 16
-/* Steps that may wait for their turn on a node; each holds an iterator, hence what the engine would
+/* Steps that may wait for their turn on a node; each holds a snapshot, hence what the engine would
  * otherwise throw away. */
 #define CHECKSUMS_MAX 8
 /* So long a leader waits for the results of a step before it proposes the next one. */
@@ -41,7 +34,12 @@ struct checksumming {
     struct replica *replica;
     raft_term term;
     raft_index index;
-    struct engine_iterator *iterator; /* Owned. */
+    struct bulk_scan *scan; /* Owned. */
+    struct engine *view;
+    group_id group;
+    /* Only a running slice uses the rest. */
+    struct engine_iterator *iterator; /* Owned; NULL before the first slice. */
+    bool is_at_end;                   /* Of the group. */
     uint64_t hash;
     int64_t bytes_left;
     struct buf last; /* Owned: where it began; when it is done the last key hashed. */
@@ -53,14 +51,27 @@ void checks_init(struct checks *checks)
     list_init(&checks->report_link);
 }
 
+/* The first step hurries by as much as others wait behind it. */
+static void request_slice(struct groups *groups)
+{
+    if (!list_is_empty(&groups->checksums)) {
+        struct checksumming *step = LIST_ITEM(groups->checksums.next, struct checksumming, link);
+        bulk_scan_set_urgency(step->scan, (unsigned)groups->checksum_count - 1);
+        bulk_scan_request(step->scan, BULK_SCAN_PATIENT);
+    }
+}
+
 static void checksumming_free(struct groups *groups, struct checksumming *step)
 {
     list_remove(&step->link);
     step->replica->checks.is_hashing = false;
-    groups->ctx->engine->ops->iterator_free(step->iterator);
+    bulk_scan_cancel(step->scan);
+    step->view->ops->iterator_free(step->iterator);
+    bulk_scan_free(step->scan);
     groups->checksum_count--;
     buf_deinit(&step->last);
     heap_free(step);
+    request_slice(groups);
 }
 
 void checksum_stop(struct groups *groups)
@@ -86,98 +97,6 @@ void checks_leave(struct replica *replica)
     list_remove(&replica->checks.due_link);
     list_remove(&replica->checks.report_link);
     buf_deinit(&replica->checks.cursor);
-}
-
-/* ---- applying ---- */
-
-bool checksum_is_entry(const struct raft_entry *entry)
-{
-    return entry->kind == RAFT_ENTRY_COMMAND && entry->payload.size > 0 &&
-           entry->payload.data[0] == OP_CHECKSUM;
-}
-
-void checksum_written(struct replica *replica, raft_index index)
-{
-    replica->checks.written_index = index;
-}
-
-/* META belongs to each step: it is read from the engine, as the rest. Q_OK or the engine's error.
- */
-static int hash_meta(struct replica *replica, uint64_t *out_hash)
-{
-    struct engine *engine = replica->ctx->engine;
-    struct storage_key key;
-    storage_key_meta(&key, replica->group);
-    struct engine_value value;
-    const int err = engine_get(engine, storage_key_bytes(&key), &value);
-    if (err == Q_OK) {
-        *out_hash = hash_bytes(value.bytes);
-        engine_value_release(engine, &value);
-    }
-    return err;
-}
-
-/* Rows of the group from `start` on, which is a storage key without its group. */
-static struct engine_iterator *iterator_from(struct replica *replica, struct bytes start)
-{
-    struct engine *engine = replica->ctx->engine;
-    struct storage_key from;
-    struct storage_key to;
-    storage_key_space(&from, replica->group, SPACE_META);
-    storage_key_space(&to, replica->group, SPACE_END);
-    if (start.size > 0) {
-        memcpy(from.data + 4, start.data, start.size);
-        from.size = 4 + start.size;
-    }
-    /* It sees the engine as of its making. */
-    return engine->ops->iterator_new(engine, NULL, storage_key_bytes(&from),
-                                     storage_key_bytes(&to));
-}
-
-static void begin(struct replica *replica, raft_index index, const struct request *request)
-{
-    struct groups *groups = replica->groups;
-    struct checks *checks = &replica->checks;
-    uint64_t hash = 0;
-    const int err = hash_meta(replica, &hash);
-    if (err != Q_OK) {
-        node_judge_read(groups->ctx, err);
-        return;
-    }
-    struct checksumming *step = heap_alloc(sizeof *step);
-    list_init(&step->link);
-    step->replica = replica;
-    step->term = replica->machine.meta.applied_term;
-    step->index = index;
-    step->hash = hash;
-    step->bytes_left = request->a;
-    step->iterator = iterator_from(replica, request->args[0]);
-    buf_append(&step->last, request->args[0]);
-    list_append(&groups->checksums, &step->link);
-    groups->checksum_count++;
-    checks->is_hashing = true;
-}
-
-void checksum_applied(struct replica *replica, raft_index index, const struct raft_entry *entry)
-{
-    struct groups *groups = replica->groups;
-    struct checks *checks = &replica->checks;
-    struct request request;
-    if (request_decode(entry->payload, &request, groups->ctx->args) != Q_OK || request.a <= 0 ||
-        request.args[0].size + 4 > STORAGE_KEY_MAX) {
-        return; /* Of a version that knows better: each replica leaves it out. */
-    }
-    checks->step_index = index;
-    checks->applied_at_ms = groups->ctx->now_ms;
-    if (request.args[0].size == 0) {
-        checks->round_index = index;
-        checks->round_is_whole = true;
-    }
-    const bool is_full = checks->is_hashing || groups->checksum_count >= CHECKSUMS_MAX;
-    Q_MARK_IF(CHECKSUM_SKIPPED, is_full);
-    if (!is_full) {
-        begin(replica, index, &request);
-    }
 }
 
 /* ---- hashing ---- */
@@ -213,35 +132,112 @@ static void hash_row(struct checksumming *step, struct bytes key, struct bytes v
     }
 }
 
-/* One slice of the first step that waits. */
-static void hash_slice(struct groups *groups)
+/* Hashes META, which belongs to each step, and finds the first row. Q_OK or the engine's error. */
+static int open_rows(struct checksumming *step, struct engine *view)
 {
-    const struct engine_ops *ops = groups->ctx->engine->ops;
-    struct checksumming *step = LIST_ITEM(groups->checksums.next, struct checksumming, link);
-    const uint64_t part = LEISURE_PART >> (groups->checksum_count - 1);
-    const uint64_t rate = groups->ctx->options.background_rate / (part > 0 ? part : 1);
-    const size_t slice = throttle_slice(SLICE_MS * rate, SLICE_BYTES);
-    size_t bytes = 0;
-    for (size_t i = 0; i < SLICE_ROWS && bytes < slice; i++) {
+    struct storage_key from;
+    struct storage_key to;
+    storage_key_meta(&from, step->group);
+    struct engine_value meta;
+    const int err = engine_get(view, storage_key_bytes(&from), &meta);
+    if (err != Q_OK) {
+        return err;
+    }
+    step->hash = hash_bytes(meta.bytes);
+    engine_value_release(view, &meta);
+    storage_key_space(&from, step->group, SPACE_META);
+    storage_key_space(&to, step->group, SPACE_END);
+    const struct bytes start = buf_bytes(&step->last); /* A storage key without its group. */
+    if (start.size > 0) {
+        memcpy(from.data + 4, start.data, start.size);
+        from.size = 4 + start.size;
+    }
+    step->iterator =
+        view->ops->iterator_new(view, NULL, storage_key_bytes(&from), storage_key_bytes(&to));
+    return Q_OK;
+}
+
+static int hash_slice(void *owner, struct engine *view)
+{
+    struct checksumming *step = owner;
+    const struct engine_ops *ops = view->ops;
+    const int err = step->iterator == NULL ? open_rows(step, view) : Q_OK;
+    while (err == Q_OK && step->bytes_left > 0 && !bulk_scan_is_full(step->scan)) {
         if (!ops->iterator_next(step->iterator)) {
-            const int err = ops->iterator_error(step->iterator);
-            if (err != Q_OK) {
-                checksumming_free(groups, step);
-                node_judge_read(groups->ctx, err);
-                return;
-            }
-            finish(groups, step, true);
-            return;
+            step->is_at_end = true;
+            return ops->iterator_error(step->iterator);
         }
-        const struct bytes key = ops->iterator_key(step->iterator);
-        const struct bytes value = ops->iterator_value(step->iterator);
-        bytes += key.size + value.size;
-        throttle_spend(&groups->hashing, rate, groups->ctx->now_ms, key.size + value.size);
-        hash_row(step, key, value);
-        if (step->bytes_left <= 0) {
-            finish(groups, step, false);
-            return;
-        }
+        hash_row(step, ops->iterator_key(step->iterator), ops->iterator_value(step->iterator));
+    }
+    return err;
+}
+
+static void on_slice_hashed(void *owner, int err)
+{
+    struct checksumming *step = owner;
+    struct groups *groups = step->replica->groups;
+    if (err != Q_OK) {
+        checksumming_free(groups, step);
+    } else if (step->is_at_end || step->bytes_left <= 0) {
+        finish(groups, step, step->is_at_end);
+    } else {
+        request_slice(groups);
+    }
+}
+
+/* ---- applying ---- */
+
+bool checksum_is_entry(const struct raft_entry *entry)
+{
+    return entry->kind == RAFT_ENTRY_COMMAND && entry->payload.size > 0 &&
+           entry->payload.data[0] == OP_CHECKSUM;
+}
+
+void checksum_written(struct replica *replica, raft_index index)
+{
+    replica->checks.written_index = index;
+}
+
+static void begin(struct replica *replica, raft_index index, const struct request *request)
+{
+    static const struct bulk_scan_ops ops = {.read = hash_slice, .end = on_slice_hashed};
+    struct groups *groups = replica->groups;
+    struct checks *checks = &replica->checks;
+    struct checksumming *step = heap_alloc(sizeof *step);
+    list_init(&step->link);
+    step->replica = replica;
+    step->term = replica->machine.meta.applied_term;
+    step->index = index;
+    step->group = replica->group;
+    step->bytes_left = request->a;
+    step->scan = bulk_scan_new(groups->ctx, JOB_CHECKSUM, &ops, step);
+    step->view = bulk_scan_pin(step->scan);
+    buf_append(&step->last, request->args[0]);
+    list_append(&groups->checksums, &step->link);
+    groups->checksum_count++;
+    checks->is_hashing = true;
+    request_slice(groups);
+}
+
+void checksum_applied(struct replica *replica, raft_index index, const struct raft_entry *entry)
+{
+    struct groups *groups = replica->groups;
+    struct checks *checks = &replica->checks;
+    struct request request;
+    if (request_decode(entry->payload, &request, groups->ctx->args) != Q_OK || request.a <= 0 ||
+        request.args[0].size + 4 > STORAGE_KEY_MAX) {
+        return; /* Of a version that knows better: each replica leaves it out. */
+    }
+    checks->step_index = index;
+    checks->applied_at_ms = groups->ctx->now_ms;
+    if (request.args[0].size == 0) {
+        checks->round_index = index;
+        checks->round_is_whole = true;
+    }
+    const bool is_full = checks->is_hashing || groups->checksum_count >= CHECKSUMS_MAX;
+    Q_MARK_IF(CHECKSUM_SKIPPED, is_full);
+    if (!is_full) {
+        begin(replica, index, &request);
     }
 }
 
@@ -433,10 +429,6 @@ static uint64_t next_proposal(const struct groups *groups)
 
 void checksum_turn(struct groups *groups)
 {
-    if (!list_is_empty(&groups->checksums) &&
-        throttle_due_ms(&groups->hashing, groups->ctx->now_ms) == groups->ctx->now_ms) {
-        hash_slice(groups);
-    }
     checksum_reports_turn(groups);
     if (groups->ctx->now_ms >= next_proposal(groups)) {
         struct replica *replica =
@@ -450,9 +442,6 @@ void checksum_turn(struct groups *groups)
 
 uint64_t checksum_deadline(const struct groups *groups)
 {
-    if (!list_is_empty(&groups->checksums)) {
-        return throttle_due_ms(&groups->hashing, groups->ctx->now_ms);
-    }
     const uint64_t reports = checksum_reports_deadline(groups);
     const uint64_t proposal = next_proposal(groups);
     return reports < proposal ? reports : proposal;

@@ -9,17 +9,6 @@ struct buf;
 struct replica;
 struct route;
 
-#define BULK_READ_SIZE ((size_t)2 * 1024 * 1024)
-
-struct groups;
-
-/* The scan that waits for a read-ahead. It may have ended by the time that `done` is called. */
-struct bulk_read {
-    group_id group;
-    uint64_t id;
-    void (*done)(struct groups *groups, const struct bulk_read *read);
-};
-
 struct groups_events {
     /* Higher parts allocate and free their state of a group and of a replica. */
     void (*route_added)(struct route *route);
@@ -61,9 +50,6 @@ struct groups_events {
     void (*replica_fenced)(void *owner, struct replica *replica);
     /* The replica's state is now that of a snapshot at `index`. */
     void (*snapshot_installed)(void *owner, struct replica *replica, raft_index index);
-    /* A snapshot or a state transfer is about to scan the rows of a group from the storage key
-     * `from` on. The handler has another thread read BULK_READ_SIZE bytes of them. */
-    void (*scan_reads)(void *owner, struct bytes from, struct bulk_read read);
 };
 
 #endif

@@ -324,8 +324,3 @@ void groups_peer_freed(struct peer *peer)
     buf_deinit(&peer->raft->resume_rows);
     heap_free(peer->raft);
 }
-
-void groups_read_ahead(struct groups *groups, struct bytes from, struct bulk_read read)
-{
-    groups->events.scan_reads(groups->events.owner, from, read);
-}

@@ -78,10 +78,6 @@ void raft_batches_send(struct groups *groups);
 /* snapshot_send.c */
 void snapshot_send_ack(struct groups *groups, node_id from, const struct snapshot_ack *ack);
 void snapshot_send_reply(struct groups *groups, node_id from, struct reader *r);
-/* The rows of the event scan_reads have been fetched. The stream may have ended meanwhile. */
-void snapshot_send_fetched(struct groups *groups, const struct bulk_read *read);
-/* Raises the event scan_reads. The node must have a fetcher. */
-void groups_read_ahead(struct groups *groups, struct bytes from, struct bulk_read read);
 void snapshot_send_tick(struct groups *groups);
 /* Cancels all outgoing snapshots. */
 void snapshot_send_stop(struct groups *groups);

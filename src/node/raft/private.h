@@ -2,7 +2,6 @@
 #ifndef Q_NODE_RAFT_PRIVATE_H
 #define Q_NODE_RAFT_PRIVATE_H
 
-#include "node/context/throttle.h"
 #include "node/raft/gathering.h"
 #include "node/raft/groups.h"
 #include "node/raft/leader_notices.h"
@@ -59,7 +58,6 @@ struct groups {
     struct leader_notices leader_notices;
     struct gathering gathering;
     struct log_sender *log_sender;       /* Owned. */
-    uint64_t read_ahead_count;           /* The last id of read_ahead.h. */
     struct archive_holds *archive_holds; /* Owned. */
     struct raft_trace *trace;            /* Owned; NULL unless the lab records a group (trace.h). */
     struct log_tails log_tails;
@@ -79,9 +77,8 @@ struct groups {
     uint64_t resume_at_ms; /* When the next rollback check has work. */
     uint64_t resume_log_at_ms;
     struct list checks_due; /* Replicas that need a checksum, by due time. */
-    struct throttle hashing;
-    uint64_t checks_at_ms; /* No checksum entry is proposed before. */
-    struct list checksums; /* Being hashed, one after the other. */
+    uint64_t checks_at_ms;  /* No checksum entry is proposed before. */
+    struct list checksums;  /* Being hashed, one after the other. */
     size_t checksum_count;
     struct list reports; /* Replicas with an unanswered checksum report, by time. */
     struct list fenced;  /* Replicas whose state is to be replaced. */

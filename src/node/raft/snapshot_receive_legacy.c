@@ -12,9 +12,9 @@
  */
 #include "base/check.h"
 #include "base/hash.h"
+#include "base/min_max.h"
 #include "base/os/heap.h"
 #include "node/context/context.h"
-#include "node/context/throttle.h"
 #include "node/links/peer_message.h"
 #include "node/links/peers.h"
 #include "node/raft/disk_space.h"
@@ -307,7 +307,8 @@ static int install_step(struct node_context *ctx, struct legacy_receiver *receiv
     }
     /* As little as one piece a turn, so that other groups are served in between; but every turn:
      * the leader has to keep its log until this is done. */
-    const size_t slice = throttle_slice(ctx->options.background_rate, BYTES_PER_TURN);
+    const uint64_t rate = ctx->options.background_rate;
+    const size_t slice = rate > 0 ? min_u64(rate / 1000 + 1, BYTES_PER_TURN) : BYTES_PER_TURN;
     bool done = false;
     const int err = install_some(ctx, receiver, slice, &done);
     if (err == Q_OK && done) {

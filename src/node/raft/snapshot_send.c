@@ -446,20 +446,10 @@ static void tick(struct snapshot_sender *sender)
     }
     const int err = snapshot_stream_tick(stream);
     if (err != Q_OK) {
-        node_judge_read(groups->ctx, err);
         fail(sender, SNAPSHOT_FAILURE_READ);
     } else if (outlasts_term(stream) && groups->ctx->now_ms >= sender->notice_at_ms) {
         const struct snapshot_transfer transfer = snapshot_stream_transfer(stream);
         notify_replicas(sender, &transfer);
-    }
-}
-
-void snapshot_send_fetched(struct groups *groups, const struct bulk_read *read)
-{
-    for (struct list *at = groups->streams.next; at != &groups->streams; at = at->next) {
-        if (sender_at(at)->stream.header.id == read->id) {
-            snapshot_stream_fetched(&sender_at(at)->stream);
-        }
     }
 }
 

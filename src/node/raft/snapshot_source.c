@@ -7,16 +7,22 @@
 #include "node/context/context.h"
 #include "store/ingester.h"
 
-/* Bytes of rows. LZ4 looks no further back than this. */
-#define CHUNK_SIZE        ((size_t)64 * 1024)
-#define LEGACY_CHUNK_SIZE ((size_t)256 * 1024)
-/* Of group 0, whose window is small. */
-#define MAP_CHUNK_SIZE ((size_t)16 * 1024)
 /* A restart of the receiver loses at most one of so many parts. */
 #define PART_COUNT    16
 #define PART_SIZE_MAX ((uint64_t)64 * 1024 * 1024)
-/* An iterator keeps files from being deleted, so a new one is taken after so many bytes. */
-#define ITERATED_SIZE_MAX ((uint64_t)8 * 1024 * 1024)
+/* The chunks of a slice. Their number doubles after a rewind, because another may follow. */
+#define SLICE_COUNT_MIN 4
+#define SLICE_COUNT_MAX 16
+/* The next slice is requested when less than this is ready. */
+#define READY_COUNT_MIN 4
+#define READY_SIZE_MIN  ((size_t)256 * 1024)
+
+struct source_chunk {
+    struct list link;
+    uint32_t rows_size;
+    struct buf packed;   /* Owned, like the next. */
+    struct buf next_key; /* Of the row that follows it; empty at the end. */
+};
 
 static struct source_position *position_at(struct list *link)
 {
@@ -44,49 +50,81 @@ static void free_positions_after(struct snapshot_source *source, const struct li
     }
 }
 
-/* Moves a new iterator to the head's row. False if there is none. */
-static bool seek(struct snapshot_source *source)
+static struct source_chunk *chunk_at(struct list *link)
 {
-    const struct source_position *head = source_head(source);
-    struct storage_key end;
-    storage_key_space(&end, source->group, SPACE_END);
-    source->iterator = source->engine->ops->iterator_new(source->engine, source->snapshot,
-                                                         bytes_of(head->key, head->key_size),
-                                                         storage_key_bytes(&end));
-    return source->engine->ops->iterator_next(source->iterator);
+    return LIST_ITEM(link, struct source_chunk, link);
 }
 
-/* A row is: key size u32, value size u32, the key without its group, the value. */
-static void append_row(struct buf *rows, struct bytes key, struct bytes value)
+static void chunk_free(struct source_chunk *chunk)
 {
-    Q_CHECK(key.size > sizeof(group_id));
-    buf_append_uint(rows, key.size - sizeof(group_id), 4);
-    buf_append_uint(rows, value.size, 4);
-    buf_append(rows, bytes_of(key.data + sizeof(group_id), key.size - sizeof(group_id)));
-    buf_append(rows, value);
+    if (chunk != NULL) {
+        buf_deinit(&chunk->packed);
+        buf_deinit(&chunk->next_key);
+        heap_free(chunk);
+    }
 }
 
-/* Fills `rows`. Returns the key of the row that follows them; empty at the end or on an error. */
-static struct bytes read_rows(struct snapshot_source *source)
+static void free_chunks(struct list *chunks)
 {
-    const struct engine_ops *ops = source->engine->ops;
-    if (source->iterated_size >= ITERATED_SIZE_MAX) {
-        source_pause(source);
+    struct list *next = NULL;
+    for (struct list *at = chunks->next; at != chunks; at = next) {
+        next = at->next;
+        chunk_free(chunk_at(at));
     }
-    buf_clear(&source->rows);
-    bool has_row = source->iterator != NULL || seek(source);
-    while (has_row && buf_size(&source->rows) < source->chunk_size) {
-        append_row(&source->rows, ops->iterator_key(source->iterator),
-                   ops->iterator_value(source->iterator));
-        has_row = ops->iterator_next(source->iterator);
+    list_init(chunks);
+}
+
+static void drop_taken(struct snapshot_source *source)
+{
+    chunk_free(source->taken);
+    source->taken = NULL;
+}
+
+static void drop_chunks(struct snapshot_source *source)
+{
+    bulk_scan_cancel(source->scan);
+    free_chunks(&source->slice);
+    free_chunks(&source->ready);
+    drop_taken(source);
+    source->slice_count_max = SLICE_COUNT_MIN;
+}
+
+static int read_chunks(void *owner, struct engine *view)
+{
+    (void)view; /* The reader has it. */
+    struct snapshot_source *source = owner;
+    size_t size = 0;
+    for (size_t i = 0; i < source->slice_count_max && !bulk_scan_is_full(source->scan) &&
+                       !chunk_reader_is_at_end(&source->reader);
+         i++) {
+        struct source_chunk *chunk = heap_alloc(sizeof *chunk);
+        list_append(&source->slice, &chunk->link);
+        const int err = chunk_reader_next(&source->reader, &chunk->packed, &chunk->rows_size);
+        if (err != Q_OK) {
+            return err;
+        }
+        buf_append(&chunk->next_key, buf_bytes(&source->reader.next_key));
+        size += buf_size(&chunk->packed);
     }
-    source->iterated_size += buf_size(&source->rows);
-    return has_row ? ops->iterator_key(source->iterator) : (struct bytes){0};
+    bulk_scan_set_output(source->scan, size);
+    return Q_OK;
+}
+
+static void on_chunks_read(void *owner, int err)
+{
+    struct snapshot_source *source = owner;
+    source->err = err;
+    source->slice_count_max *= source->slice_count_max < SLICE_COUNT_MAX ? 2 : 1;
+    while (err == Q_OK && !list_is_empty(&source->slice)) {
+        struct list *link = source->slice.next;
+        list_remove(link);
+        list_append(&source->ready, link);
+    }
 }
 
 static bool ends_part(const struct snapshot_source *source, const struct source_position *after)
 {
-    const struct ingester *ingester = source->engine->ingester;
+    const struct ingester *ingester = source->ctx->engine->ingester;
     const uint64_t size = after->offset - after->part_offset;
     const uint64_t total = source->total > after->offset ? source->total : after->offset;
     return !source->is_legacy && (ingester == NULL || size >= ingester->part_size_min) &&
@@ -98,26 +136,23 @@ void source_init(struct snapshot_source *source,
                  group_id group,
                  bool is_legacy)
 {
-    struct engine *engine = ctx->engine;
-    const size_t size = !node_has_version(ctx, CLUSTER_VERSION_4) ? LEGACY_CHUNK_SIZE
-                        : ctx->options.snapshot_chunk_size > 0    ? ctx->options.snapshot_chunk_size
-                        : group == CLUSTER_GROUP_ROOT             ? MAP_CHUNK_SIZE
-                                                                  : CHUNK_SIZE;
-    *source = (struct snapshot_source){.engine = engine,
-                                       .group = group,
-                                       .chunk_size = size,
+    static const struct bulk_scan_ops ops = {.read = read_chunks, .end = on_chunks_read};
+    *source = (struct snapshot_source){.ctx = ctx,
                                        .is_legacy = is_legacy,
-                                       .snapshot = engine->ops->snapshot_new(engine)};
+                                       .scan = bulk_scan_new(ctx, JOB_SNAPSHOT, &ops, source),
+                                       .slice_count_max = SLICE_COUNT_MIN};
     list_init(&source->positions);
-    struct storage_key first;
-    storage_key_space(&first, group, SPACE_META);
-    (void)add_position(source, storage_key_bytes(&first));
+    list_init(&source->ready);
+    list_init(&source->slice);
+    chunk_reader_init(&source->reader, ctx, bulk_scan_pin(source->scan), group, !is_legacy);
+    (void)add_position(source, buf_bytes(&source->reader.next_key));
 }
 
 void source_deinit(struct snapshot_source *source)
 {
-    source_pause(source);
-    source->engine->ops->snapshot_free(source->engine, source->snapshot);
+    drop_chunks(source);
+    chunk_reader_deinit(&source->reader);
+    bulk_scan_free(source->scan);
     free_positions_after(source, &source->positions);
 }
 
@@ -141,22 +176,40 @@ bool source_is_at_end(const struct snapshot_source *source)
     return source_head(source)->key_size == 0;
 }
 
-int source_next(struct snapshot_source *source, struct snapshot_data *chunk)
+void source_read_ahead(struct snapshot_source *source)
 {
-    Q_CHECK(!source_is_at_end(source));
+    drop_taken(source);
+    size_t count = 0;
+    size_t size = 0;
+    for (struct list *at = source->ready.next; at != &source->ready; at = at->next) {
+        count++;
+        size += chunk_at(at)->rows_size;
+    }
+    if (count < READY_COUNT_MIN && size < READY_SIZE_MIN && bulk_scan_is_idle(source->scan) &&
+        !chunk_reader_is_at_end(&source->reader)) {
+        /* The cluster map is small, and a node can do nothing without it. */
+        const bool is_map = source->reader.group == CLUSTER_GROUP_ROOT;
+        bulk_scan_request(source->scan, is_map ? 0 : BULK_SCAN_PATIENT);
+    }
+}
+
+bool source_is_ready(const struct snapshot_source *source)
+{
+    return !list_is_empty(&source->ready);
+}
+
+void source_next(struct snapshot_source *source, struct snapshot_data *chunk)
+{
+    Q_CHECK(source_is_ready(source));
+    drop_taken(source);
+    source->taken = chunk_at(source->ready.next);
+    list_remove(&source->taken->link);
     const struct source_position *before = source_head(source);
-    const struct bytes next_key = read_rows(source);
-    const int err = source->engine->ops->iterator_error(source->iterator);
-    if (err != Q_OK) {
-        return err;
-    }
-    if (!source->is_legacy) {
-        snapshot_pack(buf_bytes(&source->rows), &source->packed);
-    }
+    const struct bytes next_key = buf_bytes(&source->taken->next_key);
     chunk->kind = SNAPSHOT_DATA_CHUNK;
     chunk->sequence = before->sequence;
-    chunk->rows_size = (uint32_t)buf_size(&source->rows);
-    chunk->packed = buf_bytes(source->is_legacy ? &source->rows : &source->packed);
+    chunk->rows_size = source->taken->rows_size;
+    chunk->packed = buf_bytes(&source->taken->packed);
     chunk->checksum = hash_bytes_seeded(chunk->packed, before->checksum);
     struct source_position *after = add_position(source, next_key);
     after->sequence = before->sequence + 1;
@@ -169,7 +222,6 @@ int source_next(struct snapshot_source *source, struct snapshot_data *chunk)
         chunk->kind = SNAPSHOT_DATA_PART_END;
         after->part_offset = after->offset;
     }
-    return Q_OK;
 }
 
 bool source_rewind(struct snapshot_source *source, uint32_t sequence)
@@ -178,8 +230,15 @@ bool source_rewind(struct snapshot_source *source, uint32_t sequence)
     if (position == NULL) {
         return false;
     }
+    const uint32_t distance = source_head(source)->sequence - sequence;
+    if (distance == 1 && source->taken != NULL) {
+        list_append(source->ready.next, &source->taken->link); /* It becomes the first. */
+        source->taken = NULL;
+    } else if (distance > 0) {
+        drop_chunks(source);
+        chunk_reader_seek(&source->reader, bytes_of(position->key, position->key_size));
+    }
     free_positions_after(source, &position->link);
-    source_pause(source);
     return true;
 }
 
@@ -199,11 +258,8 @@ void source_forget(struct snapshot_source *source, uint32_t acked, uint32_t dura
 
 void source_pause(struct snapshot_source *source)
 {
-    if (source->iterator != NULL) {
-        source->engine->ops->iterator_free(source->iterator);
-        source->iterator = NULL;
+    drop_taken(source);
+    if (!bulk_scan_is_running(source->scan)) {
+        chunk_reader_pause(&source->reader);
     }
-    source->iterated_size = 0;
-    buf_deinit(&source->rows);
-    buf_deinit(&source->packed);
 }

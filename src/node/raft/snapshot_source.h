@@ -1,4 +1,4 @@
-/* Cuts an engine snapshot of one group into chunks, and can go back to an earlier chunk.
+/* Numbers the chunks of one group's snapshot, and can go back to an earlier chunk.
  *
  * Chunks depend only on the snapshot, so lost ones are read again instead of being kept in memory.
  * Only their first keys are kept: of those in flight, and of those that begin a part which the
@@ -7,6 +7,8 @@
 #ifndef Q_NODE_RAFT_SNAPSHOT_SOURCE_H
 #define Q_NODE_RAFT_SNAPSHOT_SOURCE_H
 
+#include "node/background/bulk_scan.h"
+#include "node/raft/chunk_reader.h"
 #include "node/raft/snapshot_message.h"
 
 /* The place before a chunk, or after the last one. */
@@ -24,17 +26,18 @@ struct source_position {
 };
 
 struct snapshot_source {
-    struct engine *engine; /* Borrowed. */
-    group_id group;
-    size_t chunk_size; /* A chunk ends with the row that reaches this size. */
-    bool is_legacy;    /* Chunks are not compressed, and there are no parts. */
-    uint64_t total;    /* The expected size. Parts depend on it, so it is set before the first. */
-    struct engine_snapshot *snapshot; /* Owned. */
-    struct engine_iterator *iterator; /* Owned: at the head's key, or NULL. */
-    uint64_t iterated_size;           /* Bytes of rows from that iterator. */
-    struct list positions;            /* Owned, ascending; never empty. */
-    struct buf rows;                  /* Owned, like the next. */
-    struct buf packed;
+    const struct node_context *ctx; /* Borrowed. */
+    bool is_legacy;                 /* Chunks are not compressed, and there are no parts. */
+    uint64_t total; /* The expected size. Parts depend on it, so it is set before the first. */
+    struct list positions;      /* Owned, ascending; never empty. */
+    struct list ready;          /* Owned: the chunks from the head on that have been read. */
+    struct source_chunk *taken; /* Owned: the chunk before the head, or NULL. */
+    int err;                    /* Of a read. */
+    struct bulk_scan *scan;     /* Owned. */
+    /* Only a running slice uses these. */
+    struct chunk_reader reader;
+    struct list slice; /* Owned chunks. */
+    size_t slice_count_max;
 };
 
 /* Takes the engine snapshot. */
@@ -48,14 +51,17 @@ struct source_position *source_head(const struct snapshot_source *source);
 /* NULL if it was not reached, or has been forgotten. */
 struct source_position *source_find(const struct snapshot_source *source, uint32_t sequence);
 bool source_is_at_end(const struct snapshot_source *source);
-/* Reads the next chunk, and sets kind, sequence, rows_size, checksum and packed, which is borrowed
- * until the next call. Returns the engine's errors. */
-int source_next(struct snapshot_source *source, struct snapshot_data *chunk);
+/* Requests further chunks, unless enough are ready. */
+void source_read_ahead(struct snapshot_source *source);
+bool source_is_ready(const struct snapshot_source *source);
+/* Takes the next chunk, which is ready. Sets kind, sequence, rows_size, checksum and packed, which
+ * is borrowed until the source changes. */
+void source_next(struct snapshot_source *source, struct snapshot_data *chunk);
 /* Makes that chunk the next one. False if its position is not known. */
 bool source_rewind(struct snapshot_source *source, uint32_t sequence);
 /* Forgets the positions before `acked`, except where a part begins at `durable` or later. */
 void source_forget(struct snapshot_source *source, uint32_t acked, uint32_t durable);
-/* Frees the buffers, and lets the engine delete the files that it has replaced meanwhile. */
+/* Frees the last chunk, and lets the engine delete the files that it has replaced meanwhile. */
 void source_pause(struct snapshot_source *source);
 
 #endif

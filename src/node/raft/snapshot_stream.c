@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/mark.h"
+#include "base/min_max.h"
 #include "base/os/log.h"
 #include "core/raft/history.h"
 #include "node/context/context.h"
@@ -18,17 +19,6 @@
 #define WINDOW_COUNT_MIN 4
 #define WINDOW_COUNT_MAX 512
 #define WINDOW_SIZE_MIN  ((uint64_t)512 * 1024)
-
-/* Bytes of rows a second when no rate applies: a turn still reads only a few chunks. */
-#define READ_RATE_MAX ((uint64_t)512 * 1024 * 1024)
-/* A late turn makes up for this many bytes. Otherwise a busy loop would send one chunk a turn. */
-#define BURST_SIZE ((uint64_t)512 * 1024)
-/* Rows that compress better than this still count this much against the rate, for their CPU time.
- */
-#define COMPRESSION_MAX 4
-
-/* Reads can still wait for the disk, so a turn begins no further chunk after this time. */
-#define TICK_MS_MAX 20
 
 /* Group 0's window is small, because it shares the control channel with heartbeats. */
 #define CONTROL_WINDOW_SIZE     ((uint64_t)64 * 1024)
@@ -99,24 +89,6 @@ static struct snapshot_data offer_of(const struct snapshot_stream *stream)
     return offer;
 }
 
-static void pace(struct snapshot_stream *stream, const struct snapshot_data *chunk)
-{
-    const struct node_context *ctx = stream->replica->ctx;
-    const uint64_t rate = ctx->options.background_rate;
-    /* Under heavy writes a slow stream makes every replica keep a long log, so it hurries. */
-    const bool hurries =
-        wal_appended(ctx->wal) - stream->logged_at_start > ctx->options.log_keep_bytes;
-    const size_t least = chunk->rows_size / COMPRESSION_MAX;
-    if (hurries || rate == 0 || rate > READ_RATE_MAX) {
-        throttle_spend(&stream->throttle, READ_RATE_MAX, ctx->now_ms, chunk->rows_size);
-    } else {
-        const uint64_t credit_ms = BURST_SIZE * 1000 / rate;
-        throttle_spend(&stream->throttle, rate,
-                       ctx->now_ms > credit_ms ? ctx->now_ms - credit_ms : 0,
-                       chunk->packed.size > least ? chunk->packed.size : least);
-    }
-}
-
 static void note_measured(struct snapshot_stream *stream)
 {
     struct snapshot_source *source = &stream->source;
@@ -152,32 +124,24 @@ static void send_chunk(struct snapshot_stream *stream, const struct snapshot_dat
         const bool is_rewound = source_rewind(&stream->source, chunk->sequence);
         Q_CHECK(is_rewound);
         stream->room = 0;
-        stream->throttle.free_at_us = (now_ms + LINK_FULL_MS) * 1000;
+        stream->link_full_until_ms = now_ms + LINK_FULL_MS;
         stream->ask_at_ms = now_ms + LINK_FULL_MS;
     }
 }
 
-/* Call it after each chunk. The first one is read directly, so a small shard needs no thread. */
+/* A very large chunk overfills the window. The next one then waits, which bounds the memory. */
 static void read_ahead(struct snapshot_stream *stream)
 {
-    if (stream->replica->ctx->env->fetcher == NULL || source_is_at_end(&stream->source) ||
-        stream->requested_size > stream->fetched_size ||
-        stream->fetched_size > stream->read_size + BULK_READ_SIZE / 4) {
-        return;
+    const struct pacer *pacer = stream->replica->ctx->pacer;
+    const uint64_t flight_size = source_head(&stream->source)->offset - stream->acked_size;
+    if (stream->phase == STREAM_MEASURING || flight_size < stream->window_size + WINDOW_SIZE_MIN) {
+        bulk_scan_set_urgency(stream->source.scan,
+                              pacer_refill_urgency(pacer, stream->logged_at_start));
+        source_read_ahead(&stream->source);
     }
-    const struct source_position *head = source_head(&stream->source);
-    const struct bulk_read read = {stream->header.group, stream->header.id, snapshot_send_fetched};
-    stream->requested_size = stream->read_size + BULK_READ_SIZE;
-    groups_read_ahead(stream->replica->groups, bytes_of(head->key, head->key_size), read);
 }
 
-static bool awaits_fetch(const struct snapshot_stream *stream)
-{
-    return stream->requested_size > stream->fetched_size &&
-           stream->read_size >= stream->fetched_size;
-}
-
-/* When the next chunk is to be read; UINT64_MAX = not before a reply or a fetch. */
+/* When the next chunk is to be sent; UINT64_MAX = not before a reply or a read. */
 static uint64_t chunk_due_ms(const struct snapshot_stream *stream)
 {
     const struct source_position *head = source_head(&stream->source);
@@ -186,11 +150,10 @@ static uint64_t chunk_due_ms(const struct snapshot_stream *stream)
         prefers_control(stream) ? CONTROL_WINDOW_SIZE : stream->window_size;
     const bool is_open = head->sequence - stream->header.acked < stream->window_count &&
                          flight_size < window_size && flight_size < stream->room;
-    if (awaits_fetch(stream) || source_is_at_end(&stream->source) ||
-        (stream->phase != STREAM_MEASURING && !is_open)) {
+    if (!source_is_ready(&stream->source) || (stream->phase != STREAM_MEASURING && !is_open)) {
         return UINT64_MAX;
     }
-    return throttle_due_ms(&stream->throttle, stream->replica->ctx->now_ms);
+    return max_u64(stream->link_full_until_ms, stream->replica->ctx->now_ms);
 }
 
 static bool go_back(struct snapshot_stream *stream, uint32_t sequence)
@@ -317,6 +280,7 @@ void snapshot_stream_init(struct snapshot_stream *stream,
         stream->ask_at_ms = ctx->now_ms + ASK_MS;
         start_sending(stream);
     }
+    read_ahead(stream);
 }
 
 void snapshot_stream_deinit(struct snapshot_stream *stream)
@@ -327,17 +291,12 @@ void snapshot_stream_deinit(struct snapshot_stream *stream)
 int snapshot_stream_tick(struct snapshot_stream *stream)
 {
     const uint64_t now_ms = stream->replica->ctx->now_ms;
-    const struct env *env = stream->replica->ctx->env;
-    const uint64_t until_ms = env->monotonic_ms(env->context) + TICK_MS_MAX;
-    while (chunk_due_ms(stream) == now_ms && env->monotonic_ms(env->context) <= until_ms) {
+    if (stream->source.err != Q_OK) {
+        return stream->source.err;
+    }
+    while (chunk_due_ms(stream) == now_ms) {
         struct snapshot_data chunk = offer_of(stream);
-        const int err = source_next(&stream->source, &chunk);
-        if (err != Q_OK) {
-            return err;
-        }
-        pace(stream, &chunk);
-        stream->read_size += chunk.rows_size;
-        read_ahead(stream);
+        source_next(&stream->source, &chunk);
         if (stream->phase == STREAM_MEASURING) {
             note_measured(stream);
         } else {
@@ -347,12 +306,8 @@ int snapshot_stream_tick(struct snapshot_stream *stream)
     if (now_ms >= stream->ask_at_ms) {
         ask(stream);
     }
+    read_ahead(stream);
     return Q_OK;
-}
-
-void snapshot_stream_fetched(struct snapshot_stream *stream)
-{
-    stream->fetched_size = stream->requested_size;
 }
 
 uint64_t snapshot_stream_deadline(const struct snapshot_stream *stream)

@@ -1,4 +1,4 @@
-/* Delivers the chunks of one snapshot to one node: pacing, the window, and retransmission.
+/* Delivers the chunks of one snapshot to one node: the window, and retransmission.
  *
  * The stream finds its size, offers itself, and then sends chunks. Without progress it repeats the
  * offer, which queues behind the chunks. So the receiver reports a gap only if chunks were lost,
@@ -8,7 +8,6 @@
 #ifndef Q_NODE_RAFT_SNAPSHOT_STREAM_H
 #define Q_NODE_RAFT_SNAPSHOT_STREAM_H
 
-#include "node/context/throttle.h"
 #include "node/raft/snapshot_source.h"
 
 enum stream_phase { STREAM_MEASURING, STREAM_OFFERING, STREAM_SENDING };
@@ -21,16 +20,12 @@ struct snapshot_stream {
     struct snapshot_source source;
     bool is_exact; /* source.total is, or is being, measured by reading the whole snapshot. */
     uint64_t acked_size;
-    /* Bytes of rows: read so far, fetched into the kernel's cache, and fetched or being fetched. */
-    uint64_t read_size;
-    uint64_t fetched_size;
-    uint64_t requested_size;
     /* Three limits on what is in flight. */
     uint32_t window_count;  /* Chunks; halved by a loss. */
     uint64_t window_size;   /* Bytes; follows the link's bandwidth-delay product. */
     uint64_t room;          /* Bytes that the receiver can buffer. */
     uint64_t round_trip_ms; /* The shortest so far. */
-    struct throttle throttle;
+    uint64_t link_full_until_ms;
     wal_ticket logged_at_start;
     uint64_t offered_at_ms; /* Of the first offer. */
     uint64_t ask_at_ms;     /* When a lack of progress is looked into. */
@@ -47,7 +42,6 @@ void snapshot_stream_init(struct snapshot_stream *stream,
 void snapshot_stream_deinit(struct snapshot_stream *stream);
 /* Sends what is due. Returns the engine's errors. */
 int snapshot_stream_tick(struct snapshot_stream *stream);
-void snapshot_stream_fetched(struct snapshot_stream *stream);
 uint64_t snapshot_stream_deadline(const struct snapshot_stream *stream);
 /* Takes a CONTINUE, GAP or RESTARTED. False if the stream cannot go back as far as is asked. */
 bool snapshot_stream_acknowledged(struct snapshot_stream *stream,

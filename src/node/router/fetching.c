@@ -5,10 +5,12 @@
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "db/transaction.h"
+#include "node/background/bulk_scan.h"
 #include "node/context/context.h"
 #include "node/context/payload.h"
 #include "node/raft/groups.h"
 #include "node/raft/replica.h"
+#include "node/router/clean_ahead.h"
 #include "node/router/private.h"
 
 /* Bytes of all fetches under way. Beyond it reads wait in the loop, which holds clients back. */
@@ -22,10 +24,9 @@
 #define AHEAD_DOUBLINGS 9
 
 struct job {
-    struct fetch fetch;    /* First, so that a struct fetch is a struct job. */
-    struct list link;      /* In `jobs`. */
-    struct list reads;     /* The reads that wait for this fetch. */
-    struct bulk_read scan; /* The scan that waits for it; zero = none. */
+    struct fetch fetch; /* First, so that a struct fetch is a struct job. */
+    struct list link;   /* In `jobs`. */
+    struct list reads;  /* The reads that wait for this fetch. */
     size_t size;
     uint8_t keys[];
 };
@@ -50,8 +51,7 @@ static struct bytes copy_key(uint8_t *to, struct bytes key)
 
 Q_NOINLINE static struct job *start_job(struct router *router,
                                         const struct engine_miss *miss,
-                                        size_t ahead,
-                                        struct bulk_read scan)
+                                        size_t ahead)
 {
     struct fetching *fetching = &router->fetching;
     const size_t size = sizeof(struct job) + miss->key.size + miss->to.size;
@@ -61,8 +61,6 @@ Q_NOINLINE static struct job *start_job(struct router *router,
                                            .to = copy_key(job->keys + miss->key.size, miss->to),
                                            .is_scan = miss->is_scan};
     job->fetch.ahead = ahead;
-    job->fetch.is_bulk = scan.done != NULL;
-    job->scan = scan;
     list_init(&job->fetch.link);
     list_init(&job->link);
     list_init(&job->reads);
@@ -78,6 +76,7 @@ static void free_job(struct router *router, struct job *job)
     Q_CHECK(list_is_empty(&job->reads));
     router->fetching.size -= job->size;
     list_remove(&job->link);
+    list_remove(&job->fetch.link); /* A stopped fetcher may still have slices beside it. */
     heap_free(job);
 }
 
@@ -111,7 +110,7 @@ static bool warm_key(void *context, struct bytes key)
     }
     struct engine_miss miss;
     if (fetcher->end_try(fetcher->context, &miss)) {
-        warming->last = start_job(router, &miss, 0, (struct bulk_read){0});
+        warming->last = start_job(router, &miss, 0);
     }
     return true;
 }
@@ -211,7 +210,7 @@ bool fetching_end_read(struct router *router, struct replica *replica, struct no
         return false;
     }
     Q_MARK_IF(FETCH_FOR_SCAN, miss.is_scan);
-    struct job *job = start_job(router, &miss, ahead_of(request, &miss), (struct bulk_read){0});
+    struct job *job = start_job(router, &miss, ahead_of(request, &miss));
     if (request->attempt.misses++ == 0) {
         job = warm_keys((struct warming){router, request->group, job}, &request->request);
     }
@@ -236,29 +235,14 @@ bool fetching_awaits_key(struct router *router, struct node_request *request)
     return true;
 }
 
-static void ignore_read(struct groups *groups, const struct bulk_read *read)
-{
-    (void)groups;
-    (void)read;
-}
-
-/* OP_CLEAN scans the keys that a reshard has moved. This covers its rows and the next entry's. */
-static void warm_moved_keys(struct router *router, const struct replica *replica)
-{
-    if (replica->machine.handover.cleaned >= KEY_PLACE_END) {
-        return;
-    }
-    struct storage_key from;
-    storage_key_at_place(&from, replica->group, replica->machine.handover.cleaned);
-    fetching_for_scan(router, storage_key_bytes(&from),
-                      (struct bulk_read){.group = replica->group, .done = ignore_read});
-}
-
 void fetching_warm_entries(struct router *router,
                            struct replica *replica,
                            raft_index first,
                            raft_index last)
 {
+    if (replica->machine.handover.tables != NULL) {
+        clean_ahead_follow(replica);
+    }
     for (raft_index i = first; i <= last && is_worth_warming(router); i++) {
         const struct raft_entry *entry = raft_log_at(&replica->raft.log, i);
         struct request write;
@@ -266,26 +250,18 @@ void fetching_warm_entries(struct router *router,
             request_decode(entry->payload, &write, router->ctx->args) != Q_OK) {
             continue;
         }
-        if (write.op == OP_CLEAN) {
-            warm_moved_keys(router, replica);
-        } else {
-            (void)warm_keys((struct warming){router, replica->group, NULL}, &write);
-        }
+        (void)warm_keys((struct warming){router, replica->group, NULL}, &write);
     }
-}
-
-void fetching_for_scan(struct router *router, struct bytes from, struct bulk_read read)
-{
-    struct storage_key end;
-    storage_key_space(&end, read.group, SPACE_END);
-    const struct engine_miss rows = {.key = from, .is_scan = true, .to = storage_key_bytes(&end)};
-    (void)start_job(router, &rows, BULK_READ_SIZE, read); /* router_fetched frees it. */
 }
 
 void router_fetched(struct router *router, struct fetch *fetch)
 {
-    struct job *job = (struct job *)(void *)fetch;
     router->ctx->now_ms = router->ctx->env->monotonic_ms(router->ctx->env->context);
+    if (fetch->run != NULL) {
+        bulk_scans_fetched(fetch);
+        return;
+    }
+    struct job *job = (struct job *)(void *)fetch;
     while (!list_is_empty(&job->reads)) {
         struct node_request *request = LIST_ITEM(job->reads.next, struct node_request, link);
         if (fetch->has_failed) {
@@ -296,9 +272,6 @@ void router_fetched(struct router *router, struct fetch *fetch)
         } else {
             request_refuse(router, request, "CLUSTERDOWN", router->ctx->failure_text);
         }
-    }
-    if (job->scan.done != NULL) {
-        job->scan.done(router->groups, &job->scan);
     }
     free_job(router, job);
 }

@@ -9,7 +9,6 @@
 #define Q_NODE_ROUTER_FETCHING_H
 
 #include "node/env.h"
-#include "node/raft/events.h"
 #include "node/router/router.h"
 
 struct replica;
@@ -43,8 +42,6 @@ void fetching_warm_entries(struct router *router,
                            struct replica *replica,
                            raft_index first,
                            raft_index last);
-/* Reads ahead of a snapshot, a state transfer or a reshard. */
-void fetching_for_scan(struct router *router, struct bytes from, struct bulk_read read);
 
 /* From the fetcher: it is done with the fetch, which is freed. */
 void router_fetched(struct router *router, struct fetch *fetch);

@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/os/heap.h"
 #include "node/links/peers.h"
+#include "node/router/clean_ahead.h"
 #include "node/router/cross_shard/adapter.h"
 #include "node/router/large_replies.h"
 #include "node/router/private.h"
@@ -100,5 +101,6 @@ void router_replica_freed(struct replica *replica)
     Q_CHECK(list_is_empty(&requests->proposed) && list_is_empty(&requests->completing));
     Q_CHECK(list_is_empty(&requests->reading) && list_is_empty(&requests->ready) &&
             list_is_empty(&requests->due_reads));
+    clean_ahead_free(requests->clean_ahead);
     heap_free(requests);
 }

@@ -72,6 +72,8 @@ struct router_replica {
     bool has_sent_back;              /* Forwarded writes were sent back because of it. */
     struct lock_gate lock_gate;
     uint64_t long_script_at_ms; /* The next one does not start before. */
+
+    struct clean_ahead *clean_ahead; /* Owned; NULL before the first reshard. */
 };
 
 #endif

@@ -213,8 +213,8 @@ static const struct option_spec specs[] = {
     {"reshard-pace", OPTION_NUMBER, false, "50",
      "percentage of its time that a node spends moving keys during a reshard", 1, 100, NULL},
     {"background-rate", OPTION_SIZE, false, "32M",
-     "bytes per second for sending each snapshot and for computing checksums; a higher rate "
-     "repairs sooner, and a lower one disturbs clients less",
+     "bytes per second for sending each snapshot or state transfer, and for comparing replicas; "
+     "a higher rate repairs sooner, and a lower one disturbs clients less",
      (uint64_t)16 << 20, (uint64_t)1 << 40, NULL},
     {"checksum-every-ms", OPTION_NUMBER, false, "60000",
      "interval at which the replicas of a changed shard compare a part of it; 0 disables this", 0,

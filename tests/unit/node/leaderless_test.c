@@ -577,12 +577,12 @@ TEST(a_state_is_given_under_the_map_by_which_it_is_asked_for)
     loose_open(3, 3, 1);
     struct leaderless_message question = {.kind = LEADERLESS_MSG_FETCH};
     question.map_version = loose_node(1)->ctx->view.map->version + 1;
-    const size_t before = said(1, 2);
-    transfer_asked(groups_leaderless(loose_node(1)->groups, loose_shard()), 2, &question);
-    EXPECT(said(1, 2) == before);
+    struct leaderless_replica *replica = groups_leaderless(loose_node(1)->groups, loose_shard());
+    transfer_asked(replica, 2, &question);
+    EXPECT(list_is_empty(&replica->senders));
     question.map_version--;
-    transfer_asked(groups_leaderless(loose_node(1)->groups, loose_shard()), 2, &question);
-    EXPECT(said(1, 2) > before);
+    transfer_asked(replica, 2, &question);
+    EXPECT(!list_is_empty(&replica->senders));
     loose_close();
 }
 

@@ -5,12 +5,14 @@
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
+#include "db/archive/row_page.h"
+#include "node/background/bulk_scan.h"
 #include "node/control/backup/cut_parts.h"
-#include "node/control/backup/cut_rows.h"
 #include "node/control/state.h"
 #include "node/leaderless/clock_driver.h"
 #include "node/leaderless/shards.h"
 #include "node/leaderless/time_lead.h"
+#include "node/raft/chunk_reader.h"
 #include "node/raft/groups.h"
 #include "node/raft/replica.h"
 #include "node/router/requests.h"
@@ -28,23 +30,25 @@ struct cut {
     struct node_cut about;
     bool is_leaderless;
     struct cut_share share;
-    struct engine_snapshot *snapshot; /* Owned; NULL if it has `rows`. */
-    struct cut_rows *rows;            /* Owned. */
-    uint64_t until_ms;                /* Dropped then, unless a page is being made. */
+    bool is_of_rows;
+    struct control *control;
+    struct bulk_scan *scan; /* Owned. */
+    struct engine *view;
+    uint64_t until_ms; /* Dropped then, unless a page is being made. */
     bool has_stream;
-    struct cut_stream stream;
     uint64_t next_number;  /* Of the page that comes next in the stream. */
-    struct cut_page *page; /* Being made, in cuts->pages; NULL = none. */
+    struct cut_page *page; /* Being made; NULL = none. */
     uint64_t page_until_ms;
+    /* A running slice uses the rest. */
+    struct cut_stream stream;
+    struct chunk_reader rows;
     struct buf bytes; /* Owned: of that page. */
 };
 
 struct cuts {
     struct list held;
     size_t count;
-    struct list pages;    /* Being made, one slice after the other. */
     struct list waiting;  /* Openings of leaderless shards. */
-    uint64_t next_ms;     /* No slice before. */
     uint64_t last_number; /* Of the cuts of this process. */
     uint64_t last_backup_ms;
 };
@@ -54,7 +58,6 @@ static struct cuts *cuts_of(struct control *control)
     if (control->cuts == NULL) {
         control->cuts = heap_alloc(sizeof *control->cuts);
         list_init(&control->cuts->held);
-        list_init(&control->cuts->pages);
         list_init(&control->cuts->waiting);
     }
     return control->cuts;
@@ -80,7 +83,9 @@ static struct cut *find(const struct control *control, uint64_t id)
 static void stop_stream(struct cut *cut)
 {
     if (cut->has_stream) {
+        bulk_scan_cancel(cut->scan);
         cut_stream_end(&cut->stream);
+        chunk_reader_deinit(&cut->rows);
         cut->has_stream = false;
     }
 }
@@ -104,7 +109,6 @@ static void refuse_page(struct cut_page *page, int result)
 static struct cut_page *detach(struct cut *cut)
 {
     struct cut_page *page = cut->page;
-    list_remove(&page->link);
     page->of = NULL;
     cut->page = NULL;
     return page;
@@ -119,8 +123,9 @@ static void answer_page(struct control *control, struct cut *cut)
     if (cut->stream.needed_format > cut->about.record_format) {
         cut->about.record_format = cut->stream.needed_format;
     }
-    if (cut->rows != NULL) {
-        cut_rows_end_page(cut->rows, &bytes);
+    if (cut->is_of_rows) {
+        row_page_finish(&bytes, cut->stream.is_over);
+        chunk_reader_pause(&cut->rows);
     }
     if (cut->stream.is_over) {
         stop_stream(cut); /* Its iterators keep files of the engine. */
@@ -135,11 +140,7 @@ static void answer_page(struct control *control, struct cut *cut)
 static void drop(struct control *control, struct cut *cut, int why)
 {
     stop_stream(cut);
-    if (cut->rows != NULL) {
-        cut_rows_free(cut->rows);
-    } else {
-        control->ctx->engine->ops->snapshot_free(control->ctx->engine, cut->snapshot);
-    }
+    bulk_scan_free(cut->scan);
     list_remove(&cut->link);
     control->cuts->count--;
     struct cut_page *page = cut->page != NULL ? detach(cut) : NULL;
@@ -151,6 +152,49 @@ static void drop(struct control *control, struct cut *cut, int why)
     }
 }
 
+/* ---- slices ---- */
+
+static int read_rows(struct cut *cut)
+{
+    struct buf chunk = {0};
+    int err = Q_OK;
+    for (size_t size = 0; err == Q_OK && size < CUT_SLICE_BYTES && !cut->stream.is_over;) {
+        uint32_t rows_size = 0;
+        err = chunk_reader_next(&cut->rows, &chunk, &rows_size);
+        if (err == Q_OK) {
+            row_page_add_chunk(&cut->bytes, rows_size, buf_bytes(&chunk));
+        }
+        size += rows_size;
+        cut->stream.is_over = chunk_reader_is_at_end(&cut->rows);
+    }
+    buf_deinit(&chunk);
+    return err;
+}
+
+static int read_slice(void *owner, struct engine *view)
+{
+    (void)view; /* The stream and the chunk reader have it. */
+    struct cut *cut = owner;
+    return cut->is_of_rows ? read_rows(cut) : cut_stream_slice(&cut->stream, &cut->bytes);
+}
+
+static void on_slice_read(void *owner, int err)
+{
+    struct cut *cut = owner;
+    struct control *control = cut->control;
+    const struct replica *replica = groups_replica(control->groups, cut->about.group);
+    if (err != Q_OK) {
+        drop(control, cut, err);
+    } else if (replica != NULL && replica->fence.is_up) {
+        drop(control, cut, Q_ENOTFOUND); /* The replica has diverged, so its cut may be wrong. */
+    } else if (cut->stream.is_over || buf_size(&cut->bytes) >= CUT_PAGE_SIZE ||
+               control->ctx->now_ms >= cut->page_until_ms) {
+        answer_page(control, cut);
+    } else {
+        bulk_scan_request(cut->scan, (uint32_t)(cut->page_until_ms - control->ctx->now_ms));
+    }
+}
+
 /* ---- opening ---- */
 
 /* Everything that was acknowledged before it was asked for is in the state. */
@@ -158,6 +202,7 @@ static struct cut *take(struct control *control,
                         const struct node_cut *about,
                         struct cut_opening *opening)
 {
+    static const struct bulk_scan_ops ops = {.read = read_slice, .end = on_slice_read};
     struct cuts *cuts = cuts_of(control);
     struct cut *cut = heap_alloc(sizeof *cut);
     const uint64_t salt = control->ctx->identity.incarnation;
@@ -166,11 +211,10 @@ static struct cut *take(struct control *control,
     cut->about = *about;
     cut->about.id = id > 0 ? id : 1;
     cut->is_leaderless = group_is_leaderless(control->groups, about->group);
-    if (opening->is_of_rows) {
-        cut->rows = cut_rows_new(control->ctx, about->group);
-    } else {
-        cut->snapshot = control->ctx->engine->ops->snapshot_new(control->ctx->engine);
-    }
+    cut->is_of_rows = opening->is_of_rows;
+    cut->control = control;
+    cut->scan = bulk_scan_new(control->ctx, JOB_BACKUP, &ops, cut);
+    cut->view = bulk_scan_pin(cut->scan);
     list_init(&cut->link);
     cuts->count++;
     renew(control, cut);
@@ -417,8 +461,7 @@ static void begin_stream(struct node_context *ctx, struct cut *cut, const struct
 {
     stop_stream(cut);
     cut->stream = (struct cut_stream){
-        .engine = ctx->engine,
-        .snapshot = cut->snapshot,
+        .engine = cut->view,
         .group = cut->about.group,
         .is_leaderless = cut->is_leaderless,
         .share = &cut->share,
@@ -429,8 +472,8 @@ static void begin_stream(struct node_context *ctx, struct cut *cut, const struct
             cut->about.lead_ms),
         .lead_ms = cut->about.lead_ms,
     };
-    if (cut->rows != NULL) {
-        cut_rows_rewind(cut->rows);
+    if (cut->is_of_rows) {
+        chunk_reader_init(&cut->rows, ctx, cut->view, cut->about.group, true);
     } else if (page->range_count > 0) {
         cut_stream_begin_ranges(&cut->stream, page->ranges, page->range_count);
     } else {
@@ -445,7 +488,6 @@ void node_cut_read(struct control *control, struct cut_page *page)
     Q_CHECK(page->slot_from < page->slot_to && page->slot_to <= CUT_SLOT_END);
     struct cut *cut = find(control, page->cut);
     control->ctx->now_ms = control->ctx->env->monotonic_ms(control->ctx->env->context);
-    list_init(&page->link);
     page->of = NULL;
     if (cut == NULL || control->ctx->failure != Q_OK) {
         refuse_page(page, Q_ENOTFOUND);
@@ -455,7 +497,7 @@ void node_cut_read(struct control *control, struct cut_page *page)
         refuse_page(page, Q_EBUSY);
         return;
     }
-    if ((page->content == CUT_ROWS) != (cut->rows != NULL)) {
+    if ((page->content == CUT_ROWS) != cut->is_of_rows) {
         refuse_page(page, Q_EINVAL);
         return;
     }
@@ -468,7 +510,7 @@ void node_cut_read(struct control *control, struct cut_page *page)
     cut->page = page;
     cut->page_until_ms = control->ctx->now_ms + CUT_PAGE_MS;
     page->of = cut;
-    list_append(&control->cuts->pages, &page->link);
+    bulk_scan_request(cut->scan, CUT_PAGE_MS);
 }
 
 void node_cut_read_cancel(struct cut_page *page)
@@ -477,8 +519,8 @@ void node_cut_read_cancel(struct cut_page *page)
     if (cut != NULL) {
         /* What was made of it is lost: the run begins anew. */
         (void)detach(cut);
-        buf_clear(&cut->bytes);
         stop_stream(cut);
+        buf_clear(&cut->bytes);
     }
 }
 
@@ -521,34 +563,6 @@ uint64_t node_last_backup_ms(const struct control *control)
 
 /* ---- the turn ---- */
 
-/* A slice of the page that waits longest. Then the others have their turn, and while there are
- * clients a moment passes, so that they get most of the time. */
-static void make_slice(struct control *control)
-{
-    struct cuts *cuts = control->cuts;
-    struct cut_page *page = LIST_ITEM(cuts->pages.next, struct cut_page, link);
-    struct cut *cut = page->of;
-    list_remove(&page->link);
-    list_append(&cuts->pages, &page->link);
-    cuts->next_ms = requests_load(control->router).count > 0 ? control->ctx->now_ms + 1 : 0;
-    const int err = cut->rows != NULL ? cut_rows_slice(cut->rows, &cut->bytes, &cut->stream.is_over)
-                                      : cut_stream_slice(&cut->stream, &cut->bytes);
-    if (err != Q_OK) {
-        drop(control, cut, err);
-        node_judge_read(control->ctx, err);
-    } else if (cut->stream.is_over || buf_size(&cut->bytes) >= CUT_PAGE_SIZE ||
-               control->ctx->now_ms >= cut->page_until_ms) {
-        answer_page(control, cut);
-    }
-}
-
-/* What was held of a replica that turned out to be wrong may be wrong, too. */
-static bool is_doubtful(const struct groups *groups, const struct cut *cut)
-{
-    const struct replica *replica = groups_replica(groups, cut->about.group);
-    return replica != NULL && replica->fence.is_up;
-}
-
 /* The first one is the one whose time is up first: pages put their cuts to the end. */
 static void expire(struct control *control)
 {
@@ -574,23 +588,11 @@ void cuts_turn(struct control *control)
         return;
     }
     look_at_waiting(control);
-    if (!list_is_empty(&control->cuts->pages) && control->ctx->now_ms >= control->cuts->next_ms) {
-        struct cut *cut = LIST_ITEM(control->cuts->pages.next, struct cut_page, link)->of;
-        if (is_doubtful(control->groups, cut)) {
-            drop(control, cut, Q_ENOTFOUND);
-        } else {
-            make_slice(control);
-        }
-    }
     expire(control);
 }
 
 uint64_t cuts_deadline(const struct control *control)
 {
-    if (control->cuts != NULL && !list_is_empty(&control->cuts->pages)) {
-        return control->cuts->next_ms > control->ctx->now_ms ? control->cuts->next_ms
-                                                             : control->ctx->now_ms;
-    }
     if (control->cuts != NULL && !list_is_empty(&control->cuts->waiting)) {
         return control->ctx->now_ms + WAIT_MS;
     }

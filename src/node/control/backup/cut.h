@@ -7,7 +7,7 @@
  *
  * A cut is read in pages of records (base/record), in slot order; a page may end inside a record.
  * The node keeps the position, so pages are read in sequence, and only the first can be read again.
- * A page is built over several turns.
+ * A page is built in the slices of a bulk scan.
  *
  * A cut pins overwritten data in the engine, so it is dropped when it is not read for a while. It
  * also ends with the process. The reader then starts again, possibly at another node.
@@ -111,7 +111,6 @@ struct cut_page {
     int result;
     struct bytes bytes; /* Out: borrowed during `done`. The last page of a run ends with its END. */
     /* Private. */
-    struct list link;
     struct cut *of;
 };
 
@@ -132,7 +131,7 @@ uint64_t node_last_backup_ms(const struct control *control);
 
 /* ---- the node's own ---- */
 
-/* Makes a slice of a page, and drops cuts that nobody wants any more. */
+/* Ends openings that have waited, and drops cuts that nobody wants any more. */
 void cuts_turn(struct control *control);
 uint64_t cuts_deadline(const struct control *control);
 /* Answers whoever waits for a page. */

@@ -9,9 +9,9 @@
 #include "node/control/backup/cut.h"
 #include "node/control/backup/cut_merged.h"
 
-/* What one turn spends on pages: bytes read or copied, and keys looked at. */
+/* What one slice spends on a page: bytes read or copied, and keys looked at. */
 #define CUT_SLICE_BYTES ((size_t)256 * 1024)
-#define CUT_SLICE_KEYS  1000
+#define CUT_SLICE_KEYS  4000
 
 /* Which stored keys belong to a cut during a reshard. All zero: every one. */
 struct cut_share {
@@ -23,8 +23,7 @@ struct cut_share {
 
 /* A run of pages. */
 struct cut_stream {
-    struct engine *engine;            /* Borrowed. */
-    struct engine_snapshot *snapshot; /* Borrowed. */
+    struct engine *engine; /* Borrowed; its rows do not change. */
     group_id group;
     bool is_leaderless;
     const struct cut_share *share;                           /* Borrowed; NULL = all keys. */
@@ -34,7 +33,7 @@ struct cut_stream {
     unsigned format;
     uint64_t alive_ms;                /* As times are stored, ... */
     uint64_t lead_ms;                 /* ... which is so far ahead of what records say. */
-    struct engine_iterator *keys;     /* Owned; NULL = at the end. */
+    struct engine_iterator *keys;     /* Owned; NULL before the first slice. */
     struct engine_iterator *elements; /* Owned: of the list, hash or set it is in; else NULL. */
     uint64_t elements_left;
     const struct type *holds;     /* What that is. */

@@ -32,8 +32,8 @@ static struct engine_iterator *iterate(const struct cut_stream *stream,
                                        const struct storage_key *from,
                                        const struct storage_key *to)
 {
-    return stream->engine->ops->iterator_new(stream->engine, stream->snapshot,
-                                             storage_key_bytes(from), storage_key_bytes(to));
+    return stream->engine->ops->iterator_new(stream->engine, NULL, storage_key_bytes(from),
+                                             storage_key_bytes(to));
 }
 
 static void key_at(struct storage_key *out, group_id group, uint64_t place)
@@ -74,7 +74,6 @@ void cut_stream_begin_ranges(struct cut_stream *stream,
     Q_CHECK(count > 0 && ranges[count - 1].to <= KEY_PLACE_END);
     stream->ranges = memcpy(heap_alloc_raw(count * sizeof *ranges), ranges, count * sizeof *ranges);
     stream->range_count = count;
-    open_ranges(stream);
 }
 
 void cut_stream_end(struct cut_stream *stream)
@@ -228,7 +227,7 @@ static int begin_tree(struct cut_stream *stream,
                       struct reader *contents,
                       struct buf *out)
 {
-    collection_open_stored(&stream->collection, stream->engine, stream->snapshot, stream->group,
+    collection_open_stored(&stream->collection, stream->engine, NULL, stream->group,
                            read_bytes(contents, reader_left(contents)));
     stream->is_in_tree = true;
     stream->dump = dump_begin(&stream->collection, type_of(tag), stream->alive_ms);
@@ -267,7 +266,7 @@ static int begin_chunked(struct cut_stream *stream,
 {
     buf_clear(&stream->scratch);
     const int err =
-        chunks_read_stored(stream->engine, stream->snapshot, stream->group,
+        chunks_read_stored(stream->engine, NULL, stream->group,
                            read_bytes(contents, reader_left(contents)), &stream->scratch);
     if (err == Q_OK) {
         begin_key(stream, record, out);
@@ -414,6 +413,9 @@ static int next_element(struct cut_stream *stream, struct buf *out, struct budge
 int cut_stream_slice(struct cut_stream *stream, struct buf *out)
 {
     struct budget budget = {.bytes = CUT_SLICE_BYTES, .keys = CUT_SLICE_KEYS};
+    if (stream->keys == NULL) {
+        open_ranges(stream);
+    }
     int err = Q_OK;
     while (err == Q_OK && !stream->is_over && buf_size(out) < CUT_PAGE_SIZE && budget.bytes > 0 &&
            budget.keys > 0) {

@@ -6,12 +6,12 @@
 #include "base/os/heap.h"
 #include "db/cross_shard/locks.h"
 #include "db/machine/copy_format.h"
+#include "node/background/bulk_scan.h"
 #include "node/context/context.h"
 #include "node/control/rebalance/lock_drain.h"
 #include "node/control/rebalance/private.h"
 #include "node/control/state.h"
 #include "node/raft/groups.h"
-#include "node/raft/read_ahead.h"
 #include "node/raft/replica.h"
 #include "node/router/requests.h"
 
@@ -91,8 +91,8 @@ struct copy_sender {
     uint64_t latency_ms; /* `fastest_ms` of the target that ended the last round trip. */
     uint64_t delivered;  /* Of the bytes that the copy has produced. */
     uint64_t progress_ms;
-    bool is_lost; /* A target has discarded the copy. */
-    struct read_ahead ahead;
+    bool is_lost;           /* A target has discarded the copy. */
+    struct bulk_scan *scan; /* Owned. */
     /* Holding writes back. */
     int64_t balance_max; /* The highest value so far of produced - 2 * dirtied. */
     int64_t period_lead; /* The value of `lead_of` at `period_began_ms`. */
@@ -327,46 +327,43 @@ static bool limit_writes(struct copy_sender *sender, bool is_frozen)
     return is_limited;
 }
 
-/* ---- reading ahead ---- */
+/* ---- scanning ---- */
 
-static void on_rows_read(struct groups *groups, const struct bulk_read *read)
+static bool begin_scan(void *owner)
 {
-    const struct replica *replica = groups_replica(groups, read->group);
-    struct copy_sender *sender = replica != NULL ? resharding_sender(replica) : NULL;
-    if (sender != NULL && read_ahead_complete(&sender->ahead, read)) {
-        resharding_wake_at(sender->control, now_of(sender));
+    struct copy_sender *sender = owner;
+    if (sender->replica->machine.slot_copy != sender->copy) {
+        return false; /* A snapshot has replaced the state. */
     }
+    slot_copy_begin_scan(sender->copy);
+    return true;
 }
 
-/* Call it after each part of the scan. */
-static void read_ahead(struct copy_sender *sender)
+static int scan_rows(void *owner, struct engine *view)
 {
-    uint8_t room[STORAGE_KEY_PAGE_SIZE];
-    const struct bulk_read read = {.group = sender->replica->group, .done = on_rows_read};
-    read_ahead_consume(&sender->ahead, PART_SIZE);
-    if (!slot_copy_status(sender->copy)->is_scanned) {
-        read_ahead_refill(&sender->ahead, sender->control->groups,
-                          slot_copy_position(sender->copy, room), read);
+    const struct copy_sender *sender = owner;
+    return slot_copy_scan(sender->copy, view, sender->part_size);
+}
+
+static void end_scan(void *owner, int err)
+{
+    struct copy_sender *sender = owner;
+    slot_copy_end_scan(sender->copy);
+    if (err == Q_OK) {
+        resharding_wake_at(sender->control, now_of(sender));
+    } else {
+        copy_sender_reset(sender);
     }
 }
 
 /* ---- ranges ---- */
-
-/* Gives up an unfinished copy. The next scan goes back to rows that may have left the cache. */
-static void abandon(struct copy_sender *sender)
-{
-    if (sender->copy != NULL) {
-        sender->ahead = (struct read_ahead){0};
-    }
-    copy_sender_reset(sender);
-}
 
 static void begin(struct copy_sender *sender, uint16_t end)
 {
     struct machine *machine = &sender->replica->machine;
     const struct node_context *ctx = sender->control->ctx;
     const size_t windows = sender->latency_ms / RANGE_MS + 1;
-    abandon(sender);
+    copy_sender_reset(sender);
     sender->copy = slot_copy_new(
         machine, end, sender->window * (windows < RANGE_WINDOWS_MAX ? windows : RANGE_WINDOWS_MAX));
     const uint64_t unique[] = {ctx->view.map->cluster_id, ctx->self, ctx->identity.incarnation,
@@ -435,7 +432,9 @@ struct copy_sender *copy_sender_new(struct control *control,
                                     struct replica *replica,
                                     const struct lock_drain *drain)
 {
+    static const struct bulk_scan_ops ops = {begin_scan, scan_rows, end_scan};
     struct copy_sender *sender = heap_alloc(sizeof *sender);
+    sender->scan = bulk_scan_new(control->ctx, JOB_RESHARD, &ops, sender);
     sender->control = control;
     sender->replica = replica;
     sender->drain = drain;
@@ -453,6 +452,7 @@ void copy_sender_free(struct copy_sender *sender)
 {
     if (sender != NULL) {
         copy_sender_reset(sender);
+        bulk_scan_free(sender->scan);
         heap_free(sender->streams);
         heap_free(sender);
     }
@@ -461,6 +461,9 @@ void copy_sender_free(struct copy_sender *sender)
 enum copy_state copy_sender_step(struct copy_sender *sender, bool rests)
 {
     const struct machine *machine = &sender->replica->machine;
+    if (bulk_scan_is_running(sender->scan)) {
+        return COPY_WAITING;
+    }
     follow_logs(sender);
     const struct slot_copy_status *status = slot_copy_status(sender->copy);
     const bool is_frozen = machine->handover.frozen > machine->handover.passed;
@@ -468,20 +471,20 @@ enum copy_state copy_sender_step(struct copy_sender *sender, bool rests)
     if (is_final && all_targets(sender, has_range)) {
         return COPY_DELIVERED;
     }
-    const bool is_limited = limit_writes(sender, is_frozen);
+    const bool is_urgent = limit_writes(sender, is_frozen) || is_frozen;
     /* The last changes do not wait for the answers to a full window. */
-    const bool reads = (!rests || is_frozen || is_limited) && !status->is_complete &&
-                       !read_ahead_is_pending(&sender->ahead) &&
+    const bool reads = (!rests || is_urgent) && !status->is_complete &&
                        undelivered(sender) < (is_frozen ? 2 : 1) * sender->window;
-    const bool scans = reads && !status->is_scanned;
     const int err = reads ? slot_copy_produce(sender->copy, sender->part_size, is_final) : Q_OK;
     if (err != Q_OK) {
         node_judge_read(sender->control->ctx, err);
-        abandon(sender);
+        copy_sender_reset(sender);
         return COPY_WAITING;
     }
+    const bool scans = reads && slot_copy_needs_scan(sender->copy) &&
+                       status->dirty_count <= SLOT_COPY_DIRTY_ROWS_MAX;
     if (scans) {
-        read_ahead(sender);
+        bulk_scan_request(sender->scan, is_urgent ? 0 : BULK_SCAN_PATIENT);
     }
     if (undelivered(sender) == 0 && !status->is_scanned) {
         sender->progress_ms = now_of(sender); /* The scan is among keys that stay. */
@@ -495,8 +498,9 @@ enum copy_state copy_sender_step(struct copy_sender *sender, bool rests)
         all_targets(sender, is_answering)) {
         return COPY_CAUGHT_UP;
     }
-    return reads && (is_final || !status->is_scanned || status->dirty_count > 0) ? COPY_WORKING
-                                                                                 : COPY_WAITING;
+    return reads && !scans && (is_final || !status->is_scanned || status->dirty_count > 0)
+               ? COPY_WORKING
+               : COPY_WAITING;
 }
 
 const struct slot_copy_status *copy_sender_status(const struct copy_sender *sender)
@@ -511,6 +515,7 @@ uint64_t copy_sender_progress_ms(const struct copy_sender *sender)
 
 void copy_sender_reset(struct copy_sender *sender)
 {
+    bulk_scan_cancel(sender->scan);
     hold_writes(sender, false);
     for (size_t i = 0; i < sender->stream_count; i++) {
         struct stream *stream = &sender->streams[i];

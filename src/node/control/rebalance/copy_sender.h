@@ -21,7 +21,7 @@ struct replica;
 
 enum copy_state {
     COPY_WORKING,   /* Step again at once. */
-    COPY_WAITING,   /* For an answer, or a few milliseconds. */
+    COPY_WAITING,   /* For an answer, a read, or a few milliseconds. */
     COPY_CAUGHT_UP, /* Little is left to send, and all targets answer: freeze the range. */
     COPY_DELIVERED  /* The targets own the range. */
 };

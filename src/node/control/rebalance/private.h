@@ -4,7 +4,6 @@
 
 #include "base/list.h"
 #include "db/machine/handover.h"
-#include "node/control/rebalance/reshard_pace.h"
 #include "node/control/rebalance/resharding.h"
 #include "node/control/rebalance/slow_disk.h"
 
@@ -21,8 +20,7 @@ struct placings {
 /* Resharding: the node's part. */
 struct reshardings {
     struct list jobs;
-    uint64_t at_ms; /* The next look at them. */
-    struct reshard_pace pace;
+    uint64_t at_ms;      /* The next look at them. */
     uint64_t copy_count; /* Slot copies that this process has begun. */
     struct resharding_stats stats;
 };
@@ -31,8 +29,6 @@ struct node_request;
 
 /* Makes resharding_turn step its jobs by that time. */
 void resharding_wake_at(struct control *control, uint64_t at_ms);
-/* NULL unless the replica leads a shard that is copying slots. */
-struct copy_sender *resharding_sender(const struct replica *replica);
 /* Sends rows of the replica's shard to the log of shard `head.index`: as OP_STAGE, or as OP_TAKE if
  * `copy_head` is empty. The caller sets the request's timeout, callback and owner, and the head's
  * `index`, `end` and `is_last`. */

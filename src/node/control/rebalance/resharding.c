@@ -9,12 +9,14 @@
 #include "db/cross_shard/locks.h"
 #include "db/logged_messages.h"
 #include "db/reply.h"
+#include "node/background/pacer.h"
 #include "node/context/context.h"
 #include "node/control/rebalance/copy_sender.h"
 #include "node/control/rebalance/lock_drain.h"
 #include "node/control/rebalance/private.h"
 #include "node/control/state.h"
 #include "node/links/upgrade.h"
+#include "node/raft/disk_space.h"
 #include "node/raft/groups.h"
 #include "node/raft/replica.h"
 #include "node/raft/shard_clock.h"
@@ -291,7 +293,7 @@ static void pass(struct resharding_job *job)
     const uint16_t end = job->end;
     job->end = 0;
     job->began_ms = 0;
-    reshard_pace_rest_after_freeze(control, took_ms);
+    pacer_note_freeze(control->ctx->pacer, took_ms);
     write_entry(job, end, end);
 }
 
@@ -466,7 +468,7 @@ static void freeze(struct resharding_job *job, const struct cluster_keyspace *ke
 {
     struct control *control = job->control;
     const bool is_draining = job->drain.phase != DRAIN_IDLE;
-    if (!is_draining && (reshard_pace_delays_freeze(control) || is_giving(control))) {
+    if (!is_draining && (pacer_reshard_rests(control->ctx->pacer) || is_giving(control))) {
         job->wait_until_ms = control->ctx->now_ms + SOON_MS;
         return;
     }
@@ -523,6 +525,16 @@ static void give(struct resharding_job *job, const struct cluster_keyspace *keys
 
 /* ---- copying before the freeze ---- */
 
+/* Whether to put off the copy that is under way or, with NULL, other copying and deleting. */
+static bool is_resting(const struct control *control, const struct slot_copy_status *copy)
+{
+    /* A copy with many changed rows would have to send ever more. */
+    const bool can_wait = copy == NULL || (!copy->is_scanned && copy->dirty_size < PIECE_SIZE);
+    const bool are_behind = can_wait && disk_compactions_are_behind(control->groups);
+    return pacer_awaits_compactions(control->ctx->pacer, are_behind) ||
+           pacer_reshard_rests(control->ctx->pacer);
+}
+
 static void on_cleaned(struct node_request *request, struct bytes reply)
 {
     struct resharding_job *job = request->owner;
@@ -549,7 +561,7 @@ static void clean(struct resharding_job *job, const struct cluster_keyspace *key
 {
     const struct handover *handover = &job->replica->machine.handover;
     if (handover->cleaned >= (uint64_t)handover->passed << KEY_PLACE_HASH_BITS ||
-        handover->frozen > handover->passed || reshard_pace_is_resting(job->control, NULL)) {
+        handover->frozen > handover->passed || is_resting(job->control, NULL)) {
         return;
     }
     for (size_t i = 0; i <= job->extra_cleaners; i++) {
@@ -566,11 +578,6 @@ static void clean(struct resharding_job *job, const struct cluster_keyspace *key
             request_submit(job->control->router, &cleaner->request, job->replica->group);
         }
     }
-}
-
-struct copy_sender *resharding_sender(const struct replica *replica)
-{
-    return replica->resharding != NULL ? replica->resharding->sender : NULL;
 }
 
 static void copy_slots(struct resharding_job *job)
@@ -590,7 +597,7 @@ static void copy_slots(struct resharding_job *job)
     if (job->sender == NULL) {
         job->sender = copy_sender_new(control, job->replica, &job->drain);
     }
-    const bool rests = reshard_pace_is_resting(control, copy_sender_status(job->sender));
+    const bool rests = is_resting(control, copy_sender_status(job->sender));
     const enum copy_state state = copy_sender_step(job->sender, rests);
     const struct slot_copy_status *status = copy_sender_status(job->sender);
     if (is_frozen || status == NULL) {

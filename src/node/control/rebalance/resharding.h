@@ -9,7 +9,7 @@
  *   give      the last changes go to the targets; before cluster version 4, all rows do
  *   pass      an entry in the source's log gives the slots up, and their rows are deleted
  *
- * A node moves one batch at a time, with pauses for its clients (reshard_pace.h). Progress is in
+ * A node moves one batch at a time, with pauses for its clients (pacer.h). Progress is in
  * the logs, so a new leader continues. It is also reported to group 0, and the new shard count
  * takes effect when all shards have finished (core/cluster/change/change_reshard.c).
  *

@@ -1,6 +1,5 @@
 #include "node/leaderless/moves/predecessor.h"
 
-#include "base/err.h"
 #include "base/mark.h"
 #include "db/machine/keys.h"
 #include "node/context/context.h"
@@ -11,6 +10,15 @@
 /* The keys read for one page. Fewer than in a transfer, because a successor on the same node logs
  * them in the same turn. */
 #define KEYS_MAX 1024
+/* Replaces PAGE_WAIT_MS in a shard without writes. A successor repeats its question soon after. */
+#define QUIET_WAIT_MS 250
+
+/* The answers to one successor. */
+struct feed {
+    struct page_reader reader; /* First, so that a struct page_reader is a struct feed. */
+    raft_index applied_index;  /* Of the replica, at the last page. */
+    bool follows;              /* The page holds only writes since the end of a scan. */
+};
 
 /* ---- the seal ---- */
 
@@ -29,30 +37,86 @@ void predecessor_follow_map(struct leaderless_replica *replica)
 
 /* ---- answers ---- */
 
-/* The next page of a scan. A successor that has finished one continues behind the last key, where
- * pages hold only new writes, unless it has fallen behind the streams. */
-static int read_page(struct leaderless_replica *replica,
-                     struct page *page,
-                     const struct leaderless_message *question,
-                     struct leaderless_message *message)
+static struct feed *feed_of(struct page_reader *reader)
 {
+    return (struct feed *)(void *)reader;
+}
+
+/* While the reshard rests, pages bring only the new writes, so that the scan keeps up with them. */
+static size_t keys_max_of(const struct page_reader *reader)
+{
+    const struct leaderless_replica *replica = reader->replica;
+    if (replica->life.sealed != 0 || !pacer_reshard_rests(replica->ctx->pacer)) {
+        return KEYS_MAX;
+    }
+    return reader->position.place == 0 ? 1 : 0;
+}
+
+static bool begin_page(struct page_reader *reader)
+{
+    struct leaderless_replica *replica = reader->replica;
+    struct leaderless_message *message = &reader->message;
+    if (!predecessor_serves(replica, reader->page.keyspace)) {
+        page_reader_free(reader);
+        return false;
+    }
+    if (message->since.size == 0 && !feed_of(reader)->follows) {
+        reader->position.upto = replica->core.applied;
+    }
+    feed_of(reader)->applied_index = replica->machine.meta.applied_index;
+    page_reader_begin(reader, keys_max_of(reader));
+    const struct holders holders = leaderless_holders(replica->shards, replica->group);
+    message->applied = reader->position.upto;
+    message->is_done = replica_life_has_all_writes(&replica->life, &replica->core, &holders) &&
+                       vector_dominates(&message->applied, &replica->core.applied);
+    message->are_all_live = holders_live(&holders) == (1u << holders.count) - 1;
+    return true;
+}
+
+static void send_page(struct page_reader *reader)
+{
+    if (feed_of(reader)->follows && reader->message.since.size == 0) {
+        reader->position.place = 0; /* Before cluster version 4, only the first vector counts. */
+    }
+    page_reader_send(reader);
+    if (reader->position.place == 0) {
+        page_reader_free(reader);
+    }
+}
+
+/* A successor that has finished a scan continues behind the last key, where pages hold only new
+ * writes, unless it has fallen behind the streams. */
+static void take_question(struct page_reader *reader, const struct leaderless_message *question)
+{
+    const struct leaderless_replica *replica = reader->replica;
     const struct vector *known = &question->applied;
-    const bool is_resumable = question->since.size > 0;
+    const struct vector since = leaderless_since_decode(question->since);
     const bool has_scanned = question->place == 0 && (known->count > 0 || known->floor > 0);
     const bool follows = has_scanned && page_streams_reach(&replica->core, known);
     Q_MARK_IF(SUCCESSOR_WALKS_AGAIN, has_scanned && !follows);
-    struct scan_position position = {.place = question->place, .upto = replica->core.applied};
-    if (follows) {
-        position = (struct scan_position){.place = KEY_PLACE_END, .upto = *known};
-    } else if (is_resumable) {
-        position.upto = leaderless_since_decode(question->since);
+    feed_of(reader)->follows = follows;
+    reader->known = *known;
+    reader->page.keyspace = replica->successor;
+    reader->position = follows ? (struct scan_position){KEY_PLACE_END, *known}
+                               : (struct scan_position){question->place, since};
+    reader->message = (struct leaderless_message){
+        .number = question->number, .place = question->place, .other = replica->group};
+    if (question->since.size > 0) {
+        reader->message.since = leaderless_since_encode(&since, reader->since);
     }
-    const int err = page_read_next(replica, page, known, KEYS_MAX, &position);
-    /* Before cluster version 4, only the vector of the first page counts. */
-    message->next = follows && !is_resumable ? 0 : position.place;
-    message->applied = position.upto;
-    message->since = question->since;
-    return err;
+}
+
+static bool is_repeat(const struct page_reader *reader, const struct leaderless_message *question)
+{
+    return reader->message.number == question->number && reader->message.place == question->place &&
+           bytes_equal(reader->message.since, question->since) &&
+           vector_includes(&question->applied, &reader->known);
+}
+
+bool predecessor_is_reading(const struct leaderless_replica *replica, node_id to, group_id group)
+{
+    const struct page_reader *reader = page_reader_find(replica, to, group);
+    return reader != NULL && !bulk_scan_is_idle(reader->scan);
 }
 
 bool predecessor_serves(const struct leaderless_replica *replica, keyspace_id successor)
@@ -71,17 +135,25 @@ void predecessor_asked(struct leaderless_replica *replica,
         !predecessor_serves(replica, asks->keyspace)) {
         return;
     }
-    const struct holders holders = leaderless_holders(shards, replica->group);
-    struct page page = {.shards = shards, .keyspace = replica->successor, .group = question->other};
-    struct leaderless_message message = {
-        .number = question->number, .place = question->place, .other = replica->group};
-    const int err = read_page(replica, &page, question, &message);
-    message.is_done = replica_life_has_all_writes(&replica->life, &replica->core, &holders) &&
-                      vector_dominates(&message.applied, &replica->core.applied);
-    message.are_all_live = holders_live(&holders) == (1u << holders.count) - 1;
-    if (err == Q_OK) {
-        page_send(&page, shards, from, question->other, &message);
+    static const struct page_reader_ops ops = {JOB_RESHARD, sizeof(struct feed), begin_page,
+                                               send_page};
+    struct page_reader *reader = page_reader_find(replica, from, question->other);
+    const bool is_reading = predecessor_is_reading(replica, from, question->other);
+    if (is_reading && is_repeat(reader, question)) {
+        return;
     }
-    buf_deinit(&page.records);
-    node_judge_read(shards->ctx, err);
+    if (reader == NULL || is_reading) {
+        reader = page_reader_new(replica, from, question->other, &ops);
+    }
+    reader->heard_at_ms = shards->ctx->now_ms;
+    take_question(reader, question);
+    if (page_reader_is_past_keys(reader)) {
+        if (begin_page(reader)) {
+            send_page(reader);
+        }
+        return;
+    }
+    const bool is_quiet = feed_of(reader)->applied_index == replica->machine.meta.applied_index;
+    const uint32_t wait_ms = is_quiet ? QUIET_WAIT_MS : PAGE_WAIT_MS;
+    bulk_scan_request(reader->scan, replica->life.sealed != 0 ? 0 : wait_ms);
 }

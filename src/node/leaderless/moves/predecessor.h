@@ -11,6 +11,8 @@
 
 /* The map has changed: whether the keyspace is sealed. */
 void predecessor_follow_map(struct leaderless_replica *replica);
+/* Whether a page for shard `group` on node `to` is waiting for the pacer or the disk. */
+bool predecessor_is_reading(const struct leaderless_replica *replica, node_id to, group_id group);
 /* Whether the replica answers the shards of that keyspace. It does not during a resync. */
 bool predecessor_serves(const struct leaderless_replica *replica, keyspace_id successor);
 /* "What have you got for me that I have not?" By a FETCH with `other`. */

@@ -2,8 +2,10 @@
 
 #include "base/check.h"
 #include "base/mark.h"
+#include "base/min_max.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
+#include "node/background/pacer.h"
 #include "node/context/context.h"
 #include "node/leaderless/clock_driver.h"
 #include "node/leaderless/moves/life_driver.h"
@@ -227,9 +229,33 @@ static void ask(struct leaderless_replica *replica, struct source *source)
 static bool is_awaited(const struct leaderless_replica *replica, const struct source *source)
 {
     struct links *links = replica->shards->links;
+    if (source->is_asked && source->from == replica->ctx->self) {
+        const struct leaderless_replica *here =
+            groups_leaderless(replica->shards->groups, source->group);
+        if (here != NULL && predecessor_is_reading(here, source->from, replica->group)) {
+            return true;
+        }
+    }
     return source->is_asked && (replica->ctx->now_ms < source->asked_ms + ASK_AGAIN_MS ||
                                 (peer_is_live(links, source->from) &&
                                  !resend_admit(links, source->from, source->asked_ms, PAGE_SIZE)));
+}
+
+/* A source paces its reads by its own node's load. This node spaces its questions while it rests,
+ * but by no more than the source's streams reach back. */
+static bool defers_page(const struct leaderless_replica *replica, const struct source *source)
+{
+    const struct node_context *ctx = replica->ctx;
+    if (source->from == ctx->self || replica->filling->sealed != 0 ||
+        !pacer_reshard_rests(ctx->pacer)) {
+        return false;
+    }
+    const uint64_t due_ms =
+        min_u64(source->since_ms + FOLLOW_WRITES_MS, pacer_reshard_due_ms(ctx->pacer));
+    if (due_ms > ctx->now_ms) {
+        replica->shards->fill_at_ms = min_u64(replica->shards->fill_at_ms, due_ms);
+    }
+    return due_ms > ctx->now_ms;
 }
 
 static bool is_due(const struct leaderless_replica *replica, const struct source *source)
@@ -239,7 +265,7 @@ static bool is_due(const struct leaderless_replica *replica, const struct source
         return !is_awaited(replica, source);
     }
     if (source->place != 0) {
-        return true; /* Another page. */
+        return !defers_page(replica, source);
     }
     if (replica->filling->sealed != 0) {
         return !source->has_last && now_ms >= source->asked_ms + SEALED_ASK_MS;

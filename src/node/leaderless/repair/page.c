@@ -1,7 +1,6 @@
 #include "node/leaderless/repair/page.h"
 
 #include "base/check.h"
-#include "base/err.h"
 #include "base/os/heap.h"
 #include "node/context/context.h"
 #include "node/leaderless/moves/successor.h"
@@ -17,9 +16,6 @@ static bool takes(const struct page *page, struct bytes key)
 bool page_add(void *context, const struct leaderless_record *record)
 {
     struct page *page = context;
-    if (!takes(page, record->key)) {
-        return true;
-    }
     const size_t most = 4 + LEADERLESS_RECORD_HEAD_MAX + record->key.size + record->value.size;
     struct writer w = writer_of(buf_reserve(&page->records, most), most);
     uint8_t *start = w.at;
@@ -35,13 +31,24 @@ bool page_add(void *context, const struct leaderless_record *record)
 
 void page_add_operation(struct page *page, struct bytes operation)
 {
-    struct leaderless_record record;
-    const int err = leaderless_record_decode(operation, &record);
-    Q_CHECK(err == Q_OK);
-    if (takes(page, record.key)) {
+    if (takes(page, leaderless_record_key(operation))) {
         leaderless_append_record(&page->records, operation);
         page->count++;
     }
+}
+
+void page_take(struct page *page, struct page *other)
+{
+    if (page->keyspace != KEYSPACE_NONE) {
+        for (struct reader r = reader_of(buf_bytes(&other->records)); reader_left(&r) > 0;) {
+            page_add_operation(page, read_sized(&r));
+        }
+    } else {
+        buf_append(&page->records, buf_bytes(&other->records));
+        page->count += other->count;
+    }
+    buf_deinit(&other->records);
+    other->count = 0;
 }
 
 /* Delivers a page to a successor on this node. */
@@ -70,7 +77,6 @@ void page_send(struct page *page,
                struct leaderless_message *message)
 {
     message->kind = LEADERLESS_MSG_STATE;
-    message->map_version = shards->ctx->view.map->version;
     message->record_count = page->count;
     if (to == shards->ctx->self) {
         deliver(page, shards->groups, group, message);

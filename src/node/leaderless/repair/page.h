@@ -16,15 +16,16 @@ struct page {
     group_id group;
     struct buf records; /* Owned. */
     size_t count;
-    size_t scanned_size; /* About the bytes of the rows that were read for it. */
-    size_t scanned_max;  /* Its scan stops there; 0 = no such limit. */
 };
 
-/* A stored_visit_fn: false when it is full. */
+/* A stored_visit_fn, which takes any key: false when it is full. */
 bool page_add(void *page, const struct leaderless_record *record);
-/* An operation as it came. */
+/* Adds an encoded record, if its key belongs to the page. */
 void page_add_operation(struct page *page, struct bytes operation);
-/* Sends it, with its number of records, and empties it. */
+/* Moves those records of `other` to it whose keys belong to it, and empties `other`. */
+void page_take(struct page *page, struct page *other);
+/* Sends it, with its number of records, and empties it. The message has the map version under which
+ * the page was read. */
 void page_send(struct page *page,
                struct leaderless_shards *shards,
                node_id to,

@@ -1,36 +1,48 @@
 #include "node/leaderless/repair/page_reader.h"
 
 #include "base/err.h"
+#include "base/min_max.h"
+#include "base/os/heap.h"
 #include "db/machine/keys.h"
 #include "db/machine/versions.h"
 #include "node/context/context.h"
 #include "node/leaderless/private.h"
 
-/* The bytes of stored versions that one page may skip, so that the event loop is not held up. */
+/* The bytes of stored versions that one page may skip. */
 #define SKIPPED_SIZE_MAX (8 * PAGE_SIZE)
 /* The new writes in one page. A receiver that asks for one page at a time needs room for those of
  * a whole round trip. */
 #define WRITES_SIZE_MAX  (4 * PAGE_SIZE)
 #define WRITES_COUNT_MAX 6144
 #define STRETCH_SIZE     ((size_t)32 * 1024)
-/* About what a row holds besides its key and value. */
-#define ROW_OVERHEAD 48
+/* The keys of a page that could not wait for the pacer. */
+#define EARLY_KEYS_MAX 32
+/* If keys are not stored by shard, so many pages' worth are read to fill one. */
+#define FILTERED_PAGES_MAX 4
+#define IDLE_MS            10000
 
-struct stored_scan {
-    struct page *page;
-    const struct vector *known;
-    size_t size_max; /* Of the page. */
-    size_t skipped_size;
-    uint64_t end; /* Of the range of places that is being read. */
-};
+static struct page_reader *reader_at(struct list *link)
+{
+    return LIST_ITEM(link, struct page_reader, link);
+}
+
+static bool is_idle(const struct page_reader *reader)
+{
+    return reader->replica->ctx->now_ms > reader->heard_at_ms + IDLE_MS;
+}
+
+static const struct placement *placement_of(const struct page *page)
+{
+    return page->keyspace != KEYSPACE_NONE
+               ? view_placement(&page->shards->ctx->view, page->keyspace)
+               : NULL;
+}
 
 /* Moves *place forward to the next range that may have keys for the page's shard, and returns the
  * end of that range. Only placement by slots follows the order of the keys. */
 static uint64_t seek_range(const struct page *page, uint64_t *place)
 {
-    const struct placement *placement =
-        page->keyspace != KEYSPACE_NONE ? view_placement(&page->shards->ctx->view, page->keyspace)
-                                        : NULL;
+    const struct placement *placement = placement_of(page);
     if (placement == NULL || placement->kind != CLUSTER_PLACEMENT_SLOTS) {
         return KEY_PLACE_END;
     }
@@ -46,42 +58,83 @@ static uint64_t seek_range(const struct page *page, uint64_t *place)
     return KEY_PLACE_END;
 }
 
+static void plan_stored(struct page_reader *reader, size_t keys_max)
+{
+    const struct placement *placement = placement_of(&reader->page);
+    const bool is_filtered = placement != NULL && placement->kind != CLUSTER_PLACEMENT_SLOTS;
+    const size_t test_keys_max = reader->replica->shards->page_keys_max;
+    struct stored_slice *stored = &reader->stored;
+    stored->known = reader->known;
+    stored->place = reader->position.place;
+    stored->end = seek_range(&reader->page, &stored->place);
+    if (stored->place >= KEY_PLACE_END) {
+        reader->position.place = 0;
+        return;
+    }
+    stored->size_max =
+        PAGE_SIZE * (is_filtered ? min_u64(placement->shard_count, FILTERED_PAGES_MAX) : 1);
+    stored->keys_max = test_keys_max > 0 ? min_u64(keys_max, test_keys_max) : keys_max;
+    /* Under a seal, clients wait for the page. */
+    if (bulk_scan_is_early(reader->scan) && reader->replica->life.sealed == 0) {
+        stored->keys_max = min_u64(stored->keys_max, EARLY_KEYS_MAX);
+        stored->size_max = STRETCH_SIZE;
+    }
+}
+
+static bool begin_page(void *owner)
+{
+    struct page_reader *reader = owner;
+    if (!leaderless_shards_may_run(reader->replica->shards) || !reader->ops->begin(reader)) {
+        return false;
+    }
+    if (reader->stored.keys_max == 0) {
+        reader->ops->end(reader);
+        return false;
+    }
+    return true;
+}
+
 static bool visit_stored(void *context, const struct leaderless_record *record)
 {
-    struct stored_scan *scan = context;
-    const size_t count = scan->page->count;
-    if (!leaderless_record_is_covered(record, scan->known)) {
-        (void)page_add(scan->page, record); /* The scan has its own limit. */
+    struct stored_slice *stored = context;
+    if (leaderless_record_is_covered(record, &stored->known)) {
+        stored->skipped_size += record->value.size;
+    } else {
+        (void)page_add(&stored->page, record); /* The slice has its own limit. */
     }
-    scan->page->scanned_size += ROW_OVERHEAD + record->key.size + record->value.size;
-    scan->skipped_size += scan->page->count == count ? record->value.size : 0;
-    return buf_size(&scan->page->records) < scan->size_max &&
-           scan->skipped_size < SKIPPED_SIZE_MAX &&
-           (scan->page->scanned_max == 0 || scan->page->scanned_size < scan->page->scanned_max) &&
-           (scan->end == KEY_PLACE_END || key_place(record->key) < scan->end);
+    return buf_size(&stored->page.records) < stored->size_max &&
+           stored->skipped_size < SKIPPED_SIZE_MAX &&
+           (stored->end == KEY_PLACE_END || key_place(record->key) < stored->end);
+}
+
+static int read_stored(void *owner, struct engine *view)
+{
+    struct page_reader *reader = owner;
+    struct stored_slice *stored = &reader->stored;
+    const int err =
+        stored_walk(view, stored->group, &stored->place, stored->keys_max, visit_stored, stored);
+    bulk_scan_set_output(reader->scan, buf_size(&stored->page.records));
+    return err;
+}
+
+/* The keys are filtered here, because a worker thread must not use the cluster map. */
+static void end_page(void *owner, int err)
+{
+    struct page_reader *reader = owner;
+    struct page *page = &reader->page;
+    if (err != Q_OK ||
+        (page->keyspace != KEYSPACE_NONE && page->keyspace != reader->replica->successor)) {
+        page_reader_free(reader);
+        return;
+    }
+    page_take(page, &reader->stored.page);
+    reader->position.place = reader->stored.place;
+    reader->ops->end(reader);
 }
 
 void page_set_keys_max(struct leaderless_shards *shards, size_t count)
 {
     shards->page_keys_max = count;
-}
-
-int page_read_stored(struct leaderless_replica *replica,
-                     struct page *page,
-                     const struct vector *known,
-                     size_t keys_max,
-                     uint64_t *place)
-{
-    static const struct vector nothing;
-    const uint64_t end = seek_range(page, place);
-    if (*place >= KEY_PLACE_END) {
-        *place = 0;
-        return Q_OK;
-    }
-    struct stored_scan scan = {
-        .page = page, .known = known, .size_max = buf_size(&page->records) + PAGE_SIZE, .end = end};
-    keys_max = replica->shards->page_keys_max > 0 ? replica->shards->page_keys_max : keys_max;
-    return stored_walk(&replica->machine, place, &nothing, keys_max, visit_stored, &scan);
 }
 
 bool page_streams_reach(const struct leaderless *core, const struct vector *upto)
@@ -136,21 +189,103 @@ static bool add_writes(const struct leaderless *core,
     return idle_count == upto.count;
 }
 
-int page_read_next(struct leaderless_replica *replica,
-                   struct page *page,
-                   const struct vector *known,
-                   size_t keys_max,
-                   struct scan_position *position)
+struct page_reader *page_reader_find(const struct leaderless_replica *replica,
+                                     node_id to,
+                                     group_id group)
 {
-    const struct leaderless *core = &replica->core;
-    (void)vector_merge(&position->upto, known); /* A full vector says less, which is safe. */
+    for (struct list *at = replica->senders.next; at != &replica->senders; at = at->next) {
+        if (reader_at(at)->to == to && reader_at(at)->page.group == group) {
+            return reader_at(at);
+        }
+    }
+    return NULL;
+}
+
+struct page_reader *page_reader_new(struct leaderless_replica *replica,
+                                    node_id to,
+                                    group_id group,
+                                    const struct page_reader_ops *ops)
+{
+    static const struct bulk_scan_ops scan_ops = {begin_page, read_stored, end_page};
+    for (struct list *at = replica->senders.next; at != &replica->senders;) {
+        struct page_reader *old = reader_at(at);
+        at = at->next;
+        if (is_idle(old) || (old->to == to && old->page.group == group)) {
+            page_reader_free(old);
+        }
+    }
+    struct page_reader *reader = heap_alloc(ops->size);
+    reader->replica = replica;
+    reader->ops = ops;
+    reader->scan = bulk_scan_new(replica->ctx, ops->job, &scan_ops, reader);
+    reader->to = to;
+    reader->heard_at_ms = replica->ctx->now_ms;
+    reader->page = (struct page){.shards = replica->shards, .group = group};
+    list_append(&replica->senders, &reader->link);
+    return reader;
+}
+
+void page_reader_free(struct page_reader *reader)
+{
+    bulk_scan_free(reader->scan);
+    list_remove(&reader->link);
+    buf_deinit(&reader->page.records);
+    buf_deinit(&reader->stored.page.records);
+    heap_free(reader);
+}
+
+void page_reader_begin(struct page_reader *reader, size_t keys_max)
+{
+    const struct leaderless *core = &reader->replica->core;
+    struct scan_position *position = &reader->position;
+    Q_CHECK(keys_max > 0 || position->place != 0); /* A page that ends at 0 is the last. */
+    reader->message.map_version = reader->replica->ctx->view.map->version;
+    reader->stored = (struct stored_slice){.group = reader->replica->group};
+    (void)vector_merge(&position->upto,
+                       &reader->known); /* A full vector says less: that is safe. */
     if (position->place == 0) {
         position->upto = core->applied;
     } else if (!page_streams_reach(core, &position->upto)) {
         /* This replica may lack writes that the sender of the earlier pages had. */
         vector_lower(&position->upto, &core->applied);
-    } else if (!add_writes(core, page, position)) {
-        return Q_OK;
+    } else if (!add_writes(core, &reader->page, position)) {
+        return;
     }
-    return page_read_stored(replica, page, known, keys_max, &position->place);
+    plan_stored(reader, keys_max);
+}
+
+bool page_reader_is_past_keys(const struct page_reader *reader)
+{
+    uint64_t place = reader->position.place;
+    (void)seek_range(&reader->page, &place); /* Only its start matters. */
+    return place >= KEY_PLACE_END;
+}
+
+void page_reader_send(struct page_reader *reader)
+{
+    reader->message.next = reader->position.place;
+    page_send(&reader->page, reader->replica->shards, reader->to, reader->page.group,
+              &reader->message);
+    buf_deinit(&reader->page.records);
+}
+
+bool page_readers_need_write(const struct leaderless_replica *replica, struct dot write)
+{
+    for (struct list *at = replica->senders.next; at != &replica->senders; at = at->next) {
+        const struct vector *upto = &reader_at(at)->position.upto;
+        if (!is_idle(reader_at(at)) && !vector_covers(upto, write) &&
+            page_streams_reach(&replica->core, upto)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void page_readers_stop(struct leaderless_replica *replica)
+{
+    for (struct list *at = replica->senders.next; at != &replica->senders;) {
+        struct page_reader *reader = reader_at(at);
+        at = at->next;
+        page_reader_free(reader);
+    }
 }

@@ -6,18 +6,21 @@
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
+#include "node/background/bulk_scan.h"
 #include "node/context/context.h"
 #include "node/leaderless/clock_driver.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/repair/scrub_parts.h"
 
-/* The keys read in one turn. A peer may have more in that range, and lists them up to a limit. */
+/* The keys of one question. A peer may have more in that range, and lists them up to a limit. */
 #define SLICE_KEYS   256
 #define SLICE_BYTES  ((size_t)256 * 1024)
 #define ANSWER_KEYS  ((size_t)4 * SLICE_KEYS)
 #define ANSWER_BYTES ((size_t)2 * SLICE_BYTES)
 /* A step whose slice has no answer by then is given up, and made again later. */
 #define GIVE_UP_MS 1000
+/* The longest that an answer waits for the pacer. */
+#define ANSWER_WAIT_MS 200
 /* So often a slice is asked about that is written to meanwhile. */
 #define TRIES_MAX 3
 /* A round that left something open waits for twice as long each time, up to so many times. */
@@ -26,7 +29,10 @@
 /* A step under way: some slices of one replica, one after the other. */
 struct scrub {
     struct leaderless_replica *replica;
-    struct slice slice; /* As of the question. */
+    struct bulk_scan *scan; /* Owned. It is idle while the step waits for answers. */
+    struct slice slice;     /* As of the question. */
+    bool is_rereading;
+    bool has_changed; /* The own slice, between the question and the second read. */
     uint64_t map_version;
     uint32_t number; /* Of the question. */
     uint64_t asked_at_ms;
@@ -36,6 +42,17 @@ struct scrub {
     struct buf findings; /* Owned: those, by opinions_hash. */
     size_t count;
     struct opinion opinions[REPLICAS_MAX]; /* The first one is the own. */
+};
+
+/* The answer to a peer's question, until its slice has been read. */
+struct scrub_answer {
+    struct scrub_answer *next;
+    struct leaderless_replica *replica;
+    node_id to;
+    uint64_t hash; /* The peer's. */
+    struct leaderless_message message;
+    struct bulk_scan *scan; /* Owned. */
+    struct slice slice;
 };
 
 /* ---- whose turn it is ---- */
@@ -73,6 +90,7 @@ static void free_step(struct leaderless_shards *shards)
     if (step == NULL) {
         return;
     }
+    bulk_scan_free(step->scan);
     for (size_t i = 0; i < step->count; i++) {
         buf_deinit(&step->opinions[i].records);
     }
@@ -83,8 +101,25 @@ static void free_step(struct leaderless_shards *shards)
     shards->scrubs.look_at_ms = shards->ctx->now_ms;
 }
 
+/* Frees the replica's answer to that node; with NODE_NONE, all of its answers. */
+static void drop_answers(struct leaderless_replica *replica, node_id to)
+{
+    for (struct scrub_answer **at = &replica->shards->scrubs.answers; *at != NULL;) {
+        struct scrub_answer *answer = *at;
+        if (answer->replica == replica && (to == NODE_NONE || answer->to == to)) {
+            *at = answer->next;
+            bulk_scan_free(answer->scan);
+            buf_deinit(&answer->slice.page.records);
+            heap_free(answer);
+        } else {
+            at = &answer->next;
+        }
+    }
+}
+
 void scrub_leave(struct leaderless_replica *replica)
 {
+    drop_answers(replica, NODE_NONE);
     const struct scrub *step = replica->shards->scrubs.step;
     if (step != NULL && step->replica == replica) {
         free_step(replica->shards);
@@ -136,69 +171,25 @@ static void send_question(const struct scrub *step, node_id to, bool asks)
     (void)leaderless_send(replica->shards, to, replica->group, &message, 0);
 }
 
-/* Asks about the slice from `place` on, up to `end` if that is not 0. */
+/* Reads the slice from `place` on, up to `end` if that is not 0, and then asks about it. */
 static void ask(struct scrub *step, uint64_t place, uint64_t end)
 {
-    struct leaderless_shards *shards = step->replica->shards;
     step->slice.place = place;
     step->slice.end = end;
-    step->slice.now = shards->clock.stamps.hlc.last;
-    const int err = slice_read(step->replica, &step->slice, SLICE_KEYS, SLICE_BYTES);
-    if (err != Q_OK) {
-        node_judge_read(shards->ctx, err);
-        end_step(step);
-        return;
-    }
+    step->slice.now = step->replica->shards->clock.stamps.hlc.last;
+    step->is_rereading = false;
+    bulk_scan_request(step->scan, BULK_SCAN_PATIENT);
+}
+
+static void send_questions(struct scrub *step)
+{
+    struct leaderless_shards *shards = step->replica->shards;
     step->number = ++shards->scrubs.number;
     step->asked_at_ms = shards->ctx->now_ms;
     for (size_t i = 1; i < step->count; i++) {
         step->opinions[i].has_spoken = false;
         step->opinions[i].is_wrong = false;
         send_question(step, step->opinions[i].node, false);
-    }
-}
-
-/* A majority could be asked without the others; but whatever they miss would have to be done again.
- */
-static bool all_are_live(const struct leaderless_replica *replica)
-{
-    const struct holders holders = leaderless_holders(replica->shards, replica->group);
-    bool are_live = true;
-    for (size_t i = 0; i < holders.count; i++) {
-        are_live = are_live && (holders.members[i].is_live || !holders.members[i].is_now);
-    }
-    return are_live;
-}
-
-static void begin_step(struct leaderless_replica *replica)
-{
-    struct leaderless_shards *shards = replica->shards;
-    struct leaderless_checks *checks = &replica->checks;
-    if (!may_compare(replica) || !all_are_live(replica)) {
-        wait_until(replica, shards->ctx->now_ms + shards->ctx->options.checksum_every_ms);
-        return;
-    }
-    if (checks->place == 0) {
-        checks->begun = replica->machine.meta.applied_index;
-        checks->is_open = false;
-        checks->splits = 0;
-    }
-    const struct holders holders = leaderless_holders(shards, replica->group);
-    const uint64_t wanted = shards->ctx->options.checksum_step_bytes;
-    struct scrub *step = heap_alloc(sizeof *step);
-    shards->scrubs.step = step;
-    step->replica = replica;
-    step->map_version = shards->ctx->view.map->version;
-    step->bytes_left = wanted > 0 ? wanted : CHECKSUM_STEP_BYTES;
-    for (size_t i = 0; i < holders.count; i++) { /* Itself first. */
-        if (holders.members[i].is_now) {
-            step->opinions[step->count++].node = holders.members[i].node;
-        }
-    }
-    if (step->count > 1) {
-        ask(step, checks->place, 0);
-    } else {
-        end_round(step);
     }
 }
 
@@ -352,46 +343,88 @@ static bool judge(struct scrub *step, uint64_t end)
     return has_news;
 }
 
-/* All have spoken. */
-static void conclude(struct scrub *step)
+/* Where the shortest of the replicas' slices ends. */
+static uint64_t common_end(const struct scrub *step)
 {
-    struct leaderless_replica *replica = step->replica;
-    struct opinion *own = &step->opinions[0];
-    struct slice now = step->slice;
-    bool is_same = true;
     uint64_t end = step->slice.next;
     for (size_t i = 1; i < step->count; i++) {
         const struct opinion *opinion = &step->opinions[i];
-        is_same = is_same && opinion->is_same;
         end = opinion->next != 0 && (end == 0 || opinion->next < end) ? opinion->next : end;
     }
-    if (is_same) {
-        go_on(step, end);
-        return;
-    }
-    now.end = step->slice.next;
-    now.page.records = own->records;
-    const int err = slice_read(replica, &now, ANSWER_KEYS, ANSWER_BYTES);
-    own->records = now.page.records;
-    own->applied = replica->core.applied;
-    if (err != Q_OK) {
-        node_judge_read(replica->ctx, err);
-        end_step(step);
-        return;
-    }
-    const bool has_changed = now.hash != step->slice.hash;
-    if (has_changed && step->tries++ < TRIES_MAX) {
+    return end;
+}
+
+/* The own slice has been read again, after a peer's answer that differs. */
+static void compare(struct scrub *step)
+{
+    const uint64_t end = common_end(step);
+    if (step->has_changed && step->tries++ < TRIES_MAX) {
         ask(step, step->slice.place, 0);
         return;
     }
-    if (has_changed) {
-        replica->checks.is_open = true;
+    if (step->has_changed) {
+        step->replica->checks.is_open = true;
     } else if (judge(step, end)) {
         step->is_second = true;
         ask(step, step->slice.place, end);
         return;
     }
     go_on(step, end);
+}
+
+static bool note_own_vector(void *owner)
+{
+    struct scrub *step = owner;
+    step->opinions[0].applied = step->replica->core.applied;
+    return true;
+}
+
+static int read_own(void *owner, struct engine *view)
+{
+    struct scrub *step = owner;
+    if (!step->is_rereading) {
+        return slice_read(view, &step->slice, SLICE_KEYS, SLICE_BYTES);
+    }
+    struct slice now = step->slice;
+    now.end = step->slice.next;
+    now.page.records = step->opinions[0].records;
+    const int err = slice_read(view, &now, ANSWER_KEYS, ANSWER_BYTES);
+    step->opinions[0].records = now.page.records;
+    step->has_changed = now.hash != step->slice.hash;
+    return err;
+}
+
+static void on_own_read(void *owner, int err)
+{
+    struct scrub *step = owner;
+    if (err != Q_OK || step->map_version != step->replica->ctx->view.map->version ||
+        !may_compare(step->replica)) {
+        end_step(step);
+    } else if (step->is_rereading) {
+        compare(step);
+    } else {
+        send_questions(step);
+    }
+}
+
+/* All have spoken. */
+static void conclude(struct scrub *step)
+{
+    struct node_context *ctx = step->replica->ctx;
+    for (size_t i = 1; i < step->count; i++) {
+        step->is_rereading |= !step->opinions[i].is_same;
+    }
+    if (!step->is_rereading) {
+        go_on(step, common_end(step));
+    } else if (!step->is_second) {
+        bulk_scan_request(step->scan, 0); /* The longer it waits, the likelier is a change. */
+    } else {
+        /* A repair may follow, and no write must come in between. The rows were just read. */
+        (void)note_own_vector(step);
+        const int err = read_own(step, ctx->engine);
+        node_judge_read(ctx, err);
+        on_own_read(step, err);
+    }
 }
 
 void scrub_answered(struct leaderless_replica *replica,
@@ -401,7 +434,7 @@ void scrub_answered(struct leaderless_replica *replica,
 {
     struct scrub *step = replica->shards->scrubs.step;
     if (step == NULL || step->replica != replica || step->number != answer->number ||
-        step->map_version != replica->ctx->view.map->version) {
+        !bulk_scan_is_idle(step->scan) || step->map_version != replica->ctx->view.map->version) {
         return;
     }
     bool all_have_spoken = true;
@@ -426,12 +459,52 @@ void scrub_answered(struct leaderless_replica *replica,
 
 /* ---- the replica that is asked ---- */
 
+static bool begin_answer(void *owner)
+{
+    struct scrub_answer *answer = owner;
+    struct leaderless_replica *replica = answer->replica;
+    if (answer->message.map_version != replica->ctx->view.map->version || !may_compare(replica)) {
+        drop_answers(replica, answer->to);
+        return false;
+    }
+    answer->message.applied = replica->core.applied;
+    return true;
+}
+
+static int read_answer(void *owner, struct engine *view)
+{
+    struct scrub_answer *answer = owner;
+    return slice_read(view, &answer->slice, ANSWER_KEYS, ANSWER_BYTES);
+}
+
+static void send_answer(void *owner, int err)
+{
+    struct scrub_answer *answer = owner;
+    struct leaderless_replica *replica = answer->replica;
+    struct slice *slice = &answer->slice;
+    const bool is_same = slice->hash == answer->hash && slice->next == slice->end;
+    if (is_same) {
+        buf_clear(&slice->page.records);
+    }
+    answer->message.is_done = is_same;
+    answer->message.next = slice->next;
+    answer->message.record_count = is_same ? 0 : slice->page.count;
+    struct buf *out = err == Q_OK
+                          ? leaderless_send(replica->shards, answer->to, replica->group,
+                                            &answer->message, buf_size(&slice->page.records))
+                          : NULL;
+    if (out != NULL) {
+        buf_append(out, buf_bytes(&slice->page.records));
+    }
+    drop_answers(replica, answer->to);
+}
+
 void scrub_asked(struct leaderless_replica *replica,
                  node_id from,
                  const struct leaderless_message *question)
 {
     struct leaderless_shards *shards = replica->shards;
-    struct slice slice = {.place = question->place, .end = question->next, .now = question->low};
+    static const struct bulk_scan_ops ops = {begin_answer, read_answer, send_answer};
     if (!may_compare(replica) || question->map_version != shards->ctx->view.map->version) {
         return;
     }
@@ -440,31 +513,72 @@ void scrub_asked(struct leaderless_replica *replica,
         scrub_schedule(replica);
         return;
     }
-    const int err = slice_read(replica, &slice, ANSWER_KEYS, ANSWER_BYTES);
-    const bool is_same = slice.hash == question->hash && slice.next == question->next;
-    if (is_same) {
-        buf_clear(&slice.page.records);
-    }
-    const struct leaderless_message answer = {
-        .kind = LEADERLESS_MSG_COMPARED,
-        .map_version = shards->ctx->view.map->version,
-        .number = question->number,
-        .is_done = is_same,
-        .next = slice.next,
-        .applied = replica->core.applied,
-        .record_count = is_same ? 0 : slice.page.count,
-    };
-    struct buf *out = err == Q_OK ? leaderless_send(shards, from, replica->group, &answer,
-                                                    buf_size(&slice.page.records))
-                                  : NULL;
-    if (out != NULL) {
-        buf_append(out, buf_bytes(&slice.page.records));
-    }
-    buf_deinit(&slice.page.records);
-    node_judge_read(shards->ctx, err);
+    drop_answers(replica, from);
+    struct scrub_answer *answer = heap_alloc(sizeof *answer);
+    *answer = (struct scrub_answer){.next = shards->scrubs.answers,
+                                    .replica = replica,
+                                    .to = from,
+                                    .hash = question->hash,
+                                    .message = {.kind = LEADERLESS_MSG_COMPARED,
+                                                .map_version = question->map_version,
+                                                .number = question->number},
+                                    .scan = bulk_scan_new(shards->ctx, JOB_FOLLOWER, &ops, answer),
+                                    .slice = {.group = replica->group,
+                                              .place = question->place,
+                                              .end = question->next,
+                                              .now = question->low}};
+    shards->scrubs.answers = answer;
+    bulk_scan_request(answer->scan, ANSWER_WAIT_MS);
 }
 
 /* ---- turns ---- */
+
+/* A majority could be asked without the others; but whatever they miss would have to be done again.
+ */
+static bool all_are_live(const struct leaderless_replica *replica)
+{
+    const struct holders holders = leaderless_holders(replica->shards, replica->group);
+    bool are_live = true;
+    for (size_t i = 0; i < holders.count; i++) {
+        are_live = are_live && (holders.members[i].is_live || !holders.members[i].is_now);
+    }
+    return are_live;
+}
+
+static void begin_step(struct leaderless_replica *replica)
+{
+    static const struct bulk_scan_ops ops = {note_own_vector, read_own, on_own_read};
+    struct leaderless_shards *shards = replica->shards;
+    struct leaderless_checks *checks = &replica->checks;
+    if (!may_compare(replica) || !all_are_live(replica)) {
+        wait_until(replica, shards->ctx->now_ms + shards->ctx->options.checksum_every_ms);
+        return;
+    }
+    if (checks->place == 0) {
+        checks->begun = replica->machine.meta.applied_index;
+        checks->is_open = false;
+        checks->splits = 0;
+    }
+    const struct holders holders = leaderless_holders(shards, replica->group);
+    const uint64_t wanted = shards->ctx->options.checksum_step_bytes;
+    struct scrub *step = heap_alloc(sizeof *step);
+    shards->scrubs.step = step;
+    step->replica = replica;
+    step->scan = bulk_scan_new(shards->ctx, JOB_SCRUB, &ops, step);
+    step->slice.group = replica->group;
+    step->map_version = shards->ctx->view.map->version;
+    step->bytes_left = wanted > 0 ? wanted : CHECKSUM_STEP_BYTES;
+    for (size_t i = 0; i < holders.count; i++) { /* Itself first. */
+        if (holders.members[i].is_now) {
+            step->opinions[step->count++].node = holders.members[i].node;
+        }
+    }
+    if (step->count > 1) {
+        ask(step, checks->place, 0);
+    } else {
+        end_round(step);
+    }
+}
 
 /* The replica that has waited longest. */
 static struct leaderless_replica *first_due(const struct leaderless_shards *shards)
@@ -484,7 +598,7 @@ static struct leaderless_replica *first_due(const struct leaderless_shards *shar
 void scrubs_turn(struct leaderless_shards *shards)
 {
     struct scrubs *scrubs = &shards->scrubs;
-    if (scrubs->step != NULL && shards->ctx->now_ms >= scrubs->step->asked_at_ms + GIVE_UP_MS) {
+    if (scrubs->step != NULL && shards->ctx->now_ms >= scrubs_deadline(shards)) {
         end_step(scrubs->step);
     }
     if (scrubs->step != NULL || shards->ctx->now_ms < scrubs->look_at_ms) {
@@ -500,5 +614,9 @@ void scrubs_turn(struct leaderless_shards *shards)
 uint64_t scrubs_deadline(const struct leaderless_shards *shards)
 {
     const struct scrubs *scrubs = &shards->scrubs;
-    return scrubs->step != NULL ? scrubs->step->asked_at_ms + GIVE_UP_MS : scrubs->look_at_ms;
+    if (scrubs->step == NULL) {
+        return scrubs->look_at_ms;
+    }
+    return bulk_scan_is_idle(scrubs->step->scan) ? scrubs->step->asked_at_ms + GIVE_UP_MS
+                                                 : UINT64_MAX;
 }

@@ -41,11 +41,12 @@ struct leaderless_checks {
 
 /* The node's part: one replica is compared at a time. */
 struct scrubs {
-    struct scrub *step;  /* Owned; NULL = none. */
-    uint64_t look_at_ms; /* When a replica may be due; UINT64_MAX = none waits. */
-    uint32_t number;     /* Of the last question. */
-    uint64_t rounds;     /* Ended since start. */
-    uint64_t repairs;    /* Keys that were wrong here, and are right now. */
+    struct scrub *step;           /* Owned; NULL = none. */
+    struct scrub_answer *answers; /* Owned, linked: to peers' questions. */
+    uint64_t look_at_ms;          /* When a replica may be due; UINT64_MAX = none waits. */
+    uint32_t number;              /* Of the last question. */
+    uint64_t rounds;              /* Ended since start. */
+    uint64_t repairs;             /* Keys that were wrong here, and are right now. */
 };
 
 /* The replica's state has changed: it is compared some time, if it is ever. */

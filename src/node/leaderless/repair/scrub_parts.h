@@ -8,6 +8,7 @@
 
 /* Keys from a place on, as one replica has them. */
 struct slice {
+    group_id group;
     uint64_t place;
     uint64_t end;     /* Not beyond; 0 = the end of the shard. */
     hlc_time now;     /* What has expired by then counts as gone. */
@@ -17,10 +18,7 @@ struct slice {
 };
 
 /* Reads up to so many keys and bytes, whole places only. Q_OK or the engine's error. */
-int slice_read(struct leaderless_replica *replica,
-               struct slice *slice,
-               size_t keys_max,
-               size_t bytes_max);
+int slice_read(struct engine *engine, struct slice *slice, size_t keys_max, size_t bytes_max);
 /* Hashes key, dot and value; 0 when reads find nothing. The token is left out, because replicas
  * drop it once the version is stable. */
 uint64_t version_hash(const struct leaderless_record *record, hlc_time now);

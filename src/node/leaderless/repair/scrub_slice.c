@@ -34,19 +34,14 @@ static bool add_version(void *context, const struct leaderless_record *record)
     return buf_size(&slice->page.records) < reading->bytes_max;
 }
 
-int slice_read(struct leaderless_replica *replica,
-               struct slice *slice,
-               size_t keys_max,
-               size_t bytes_max)
+int slice_read(struct engine *engine, struct slice *slice, size_t keys_max, size_t bytes_max)
 {
-    static const struct vector nothing;
     struct reading reading = {.slice = slice, .bytes_max = bytes_max};
     uint64_t next = slice->place;
     slice->hash = 0;
     slice->page.count = 0;
     buf_clear(&slice->page.records);
-    const int err =
-        stored_walk(&replica->machine, &next, &nothing, keys_max, add_version, &reading);
+    const int err = stored_walk(engine, slice->group, &next, keys_max, add_version, &reading);
     slice->next = next == 0 || (slice->end != 0 && next > slice->end) ? slice->end : next;
     return err;
 }

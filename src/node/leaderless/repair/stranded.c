@@ -87,12 +87,11 @@ static int fill_from_list(struct delivery *delivery, struct reader *items)
 
 static int fill_from_scan(struct delivery *delivery)
 {
-    static const struct vector nothing;
     struct leaderless_replica *replica = delivery->list->replica;
     struct stranded_peer *peer = delivery->peer;
     const size_t keys_max = replica->shards->page_keys_max;
     uint64_t place = peer->scan_place;
-    const int err = stored_walk(&replica->machine, &place, &nothing,
+    const int err = stored_walk(replica->ctx->engine, replica->group, &place,
                                 keys_max > 0 ? keys_max : SIZE_MAX, add_to_batch, delivery);
     if (err != Q_OK) {
         return err;

@@ -37,11 +37,5 @@ void transfer_stop_from(struct leaderless_replica *replica, node_id from);
 /* Whether pages may be on the link or in the log. No tombstone may be purged then: a page that was
  * read before the deletion can hold a lost origin's version, which V does not cover. */
 bool transfer_has_pending_pages(const struct leaderless_replica *replica);
-/* Whether a transfer from this replica has kept up with the stream of `write`, and has yet to pass
- * it.
- */
-bool transfer_needs_write(struct leaderless_replica *replica, struct dot write);
-/* Ends the transfers from this replica. */
-void transfer_stop_sending(struct leaderless_replica *replica);
 
 #endif

@@ -1,29 +1,20 @@
 /* State transfer, at the replica that is asked.
  *
  * From cluster version 4 it sends pages ahead of the receiver's acknowledgements. The window grows
- * until pages begin to queue, so a long link stays full and other traffic waits little. Another
- * thread reads the rows first, so the event loop neither waits for the disk nor scans for long.
+ * until pages begin to queue, so a long link stays full and other traffic waits little.
  */
-#include "base/err.h"
-#include "base/os/heap.h"
-#include "db/machine/keys.h"
 #include "node/context/context.h"
 #include "node/leaderless/clock_driver.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/repair/page_reader.h"
 #include "node/leaderless/repair/transfer.h"
 #include "node/links/pieces.h"
-#include "node/raft/groups.h"
-#include "node/raft/read_ahead.h"
 
 /* In pages. The largest window fills 1 Gbit/s at a round trip of 60 ms. */
 #define WINDOW_MIN 2
 #define WINDOW_MAX 32
-/* The pages that are read in one go. */
-#define BURST_MAX 4
 /* The window shrinks while a round trip exceeds the shortest one by this much. */
 #define QUEUE_DELAY_MS 50
-#define IDLE_MS        10000
 
 struct sent_page {
     uint64_t at_ms;
@@ -31,64 +22,22 @@ struct sent_page {
 };
 
 struct transfer_sender {
-    struct list link; /* In replica->senders. */
-    node_id to;
+    struct page_reader
+        reader; /* First, so that a struct page_reader is a struct transfer_sender. */
     uint32_t number;
-    uint64_t request;    /* Of the receiver's last question, ... */
-    struct vector known; /* ... and its V then. */
-    struct read_ahead ahead;
-    struct scan_position position; /* After the last page that was sent. */
+    uint64_t request;  /* Of the receiver's last question. */
+    bool is_resumable; /* Before cluster version 4, a question gets one page without new writes. */
     uint32_t sent_count;
     uint32_t acknowledged_count;
     uint32_t window;
     uint64_t round_trip_min_ms;
-    uint64_t heard_at_ms;
+    wal_ticket logged_at_start;
     struct sent_page pages[WINDOW_MAX]; /* A ring, by sequence number. */
 };
 
-static void sender_free(struct transfer_sender *sender)
+static struct transfer_sender *sender_of(struct page_reader *reader)
 {
-    list_remove(&sender->link);
-    heap_free(sender);
-}
-
-/* Also frees the senders whose receivers have gone silent. */
-static struct transfer_sender *find_sender(struct leaderless_replica *replica, node_id to)
-{
-    struct transfer_sender *found = NULL;
-    for (struct list *link = replica->senders.next; link != &replica->senders;) {
-        struct transfer_sender *sender = LIST_ITEM(link, struct transfer_sender, link);
-        link = link->next;
-        if (sender->to == to) {
-            found = sender;
-        } else if (replica->ctx->now_ms > sender->heard_at_ms + IDLE_MS) {
-            sender_free(sender);
-        }
-    }
-    return found;
-}
-
-static struct transfer_sender *restart_sender(struct leaderless_replica *replica,
-                                              node_id to,
-                                              const struct leaderless_message *question)
-{
-    struct transfer_sender *sender = find_sender(replica, to);
-    if (sender != NULL) {
-        sender_free(sender);
-    }
-    sender = heap_alloc(sizeof *sender);
-    *sender = (struct transfer_sender){
-        .to = to,
-        .number = question->number,
-        .position = {.place = question->place, .upto = leaderless_since_decode(question->since)},
-        .sent_count = question->sequence,
-        .acknowledged_count = question->sequence,
-        .ahead.cached_size = PAGE_SIZE, /* A shard of one page needs no thread. */
-        .window = WINDOW_MIN,
-        .round_trip_min_ms = UINT64_MAX};
-    list_init(&sender->link);
-    list_append(&replica->senders, &sender->link);
-    return sender;
+    return (struct transfer_sender *)(void *)reader;
 }
 
 /* Returns the sender whose pages it acknowledges; NULL if it is stale. */
@@ -96,7 +45,7 @@ static struct transfer_sender *take_acknowledgement(struct leaderless_replica *r
                                                     node_id from,
                                                     const struct leaderless_message *question)
 {
-    struct transfer_sender *sender = find_sender(replica, from);
+    struct transfer_sender *sender = sender_of(page_reader_find(replica, from, replica->group));
     if (sender == NULL || sender->number != question->number ||
         question->sequence <= sender->acknowledged_count ||
         question->sequence > sender->sent_count) {
@@ -132,33 +81,14 @@ static bool has_room(const struct leaderless_replica *replica, const struct tran
            size < WINDOW_MAX * PAGE_SIZE && !pieces_are_needed(replica->shards->links, size);
 }
 
-/* False after the last page, or if the state cannot be read. */
-static bool send_next_page(struct leaderless_replica *replica, struct transfer_sender *sender)
+static void request_page(struct transfer_sender *sender)
 {
-    struct scan_position *position = &sender->position;
-    uint8_t since[LEADERLESS_SINCE_SIZE_MAX];
-    struct page page = {.shards = replica->shards, .scanned_max = sender->ahead.cached_size};
-    struct leaderless_message message = {.number = sender->number,
-                                         .request = sender->request,
-                                         .sequence = sender->sent_count++,
-                                         .place = position->place,
-                                         .since = leaderless_since_encode(&position->upto, since)};
-    const int err = page_read_next(replica, &page, &sender->known, PAGE_KEYS_MAX, position);
-    const size_t used = page.scanned_size > PAGE_SIZE ? page.scanned_size : PAGE_SIZE;
-    read_ahead_consume(&sender->ahead, used);
-    if (err == Q_OK) {
-        message.next = position->place;
-        message.is_done = vector_includes(&position->upto, &replica->core.applied);
-        message.applied = message.is_done ? replica->core.applied : position->upto;
-        sender->pages[message.sequence % WINDOW_MAX] =
-            (struct sent_page){.at_ms = replica->ctx->now_ms, .size = buf_size(&page.records)};
-        page_send(&page, replica->shards, sender->to, replica->group, &message);
-        leaderless_shards_flush(
-            replica->shards); /* Pages that share a frame would be acknowledged together. */
+    const struct leaderless_replica *replica = sender->reader.replica;
+    if (has_room(replica, sender)) {
+        bulk_scan_set_urgency(sender->reader.scan,
+                              pacer_refill_urgency(replica->ctx->pacer, sender->logged_at_start));
+        bulk_scan_request(sender->reader.scan, PAGE_WAIT_MS);
     }
-    buf_deinit(&page.records);
-    node_judge_read(replica->ctx, err);
-    return err == Q_OK && position->place != 0;
 }
 
 static bool can_send(struct leaderless_replica *replica)
@@ -166,81 +96,76 @@ static bool can_send(struct leaderless_replica *replica)
     return leaderless_has_state(replica) && !leaderless_clock_awaits_ceiling(replica->shards);
 }
 
-static void on_rows_read(struct groups *groups, const struct bulk_read *read);
-
-static void read_ahead(struct leaderless_replica *replica, struct transfer_sender *sender)
+static bool begin_page(struct page_reader *reader)
 {
-    struct storage_key from;
-    storage_key_at_place(&from, replica->group, sender->position.place);
-    read_ahead_refill(&sender->ahead, replica->shards->groups, storage_key_bytes(&from),
-                      (struct bulk_read){.group = replica->group, .done = on_rows_read});
+    const struct transfer_sender *sender = sender_of(reader);
+    const struct vector *applied = &reader->replica->core.applied;
+    struct leaderless_message *message = &reader->message;
+    if (!can_send(reader->replica)) {
+        return false; /* The receiver asks again. */
+    }
+    *message = (struct leaderless_message){
+        .number = sender->number, .place = reader->position.place, .applied = *applied};
+    if (!sender->is_resumable) {
+        reader->position.upto = *applied;
+        page_reader_begin(reader, PAGE_KEYS_MAX);
+        return true;
+    }
+    message->request = sender->request;
+    message->sequence = sender->sent_count;
+    message->since = leaderless_since_encode(&reader->position.upto, reader->since);
+    page_reader_begin(reader, PAGE_KEYS_MAX);
+    message->is_done = vector_includes(&reader->position.upto, applied);
+    message->applied = message->is_done ? *applied : reader->position.upto;
+    return true;
 }
 
-/* May free the sender. */
-static void send_pages(struct leaderless_replica *replica, struct transfer_sender *sender)
+static void send_page(struct page_reader *reader)
 {
-    for (int i = 0;
-         i < BURST_MAX && !read_ahead_is_pending(&sender->ahead) && has_room(replica, sender);
-         i++) {
-        if (!send_next_page(replica, sender)) {
-            sender_free(sender);
-            return;
-        }
-        read_ahead(replica, sender);
+    struct transfer_sender *sender = sender_of(reader);
+    sender->pages[sender->sent_count++ % WINDOW_MAX] = (struct sent_page){
+        .at_ms = reader->replica->ctx->now_ms, .size = buf_size(&reader->page.records)};
+    page_reader_send(reader);
+    /* Pages that share a frame would be acknowledged together. */
+    leaderless_shards_flush(reader->replica->shards);
+    if (reader->position.place == 0 || !sender->is_resumable) {
+        page_reader_free(reader);
+    } else {
+        request_page(sender);
     }
 }
 
-static void on_rows_read(struct groups *groups, const struct bulk_read *read)
+/* On a slow disk the question is repeated while its page is still being read. */
+static bool is_reading_for(const struct transfer_sender *sender,
+                           const struct leaderless_message *question)
 {
-    struct leaderless_replica *replica = groups_leaderless(groups, read->group);
-    if (replica == NULL || replica->ctx->failure != Q_OK) {
-        return;
-    }
-    for (struct list *link = replica->senders.next; link != &replica->senders; link = link->next) {
-        struct transfer_sender *sender = LIST_ITEM(link, struct transfer_sender, link);
-        if (read_ahead_complete(&sender->ahead, read)) {
-            if (can_send(replica)) {
-                send_pages(replica, sender);
-            }
-            return;
-        }
-    }
+    return !bulk_scan_is_idle(sender->reader.scan) && sender->number == question->number &&
+           sender->request == question->request && sender->sent_count == question->sequence &&
+           sender->is_resumable == (question->since.size > 0) &&
+           sender->reader.position.place == question->place;
 }
 
-static void continue_transfer(struct leaderless_replica *replica,
-                              node_id to,
-                              const struct leaderless_message *question)
+static struct transfer_sender *restart_sender(struct leaderless_replica *replica,
+                                              node_id to,
+                                              const struct leaderless_message *question)
 {
-    struct transfer_sender *sender = question->asks ? restart_sender(replica, to, question)
-                                                    : take_acknowledgement(replica, to, question);
-    if (sender == NULL) {
-        return;
+    static const struct page_reader_ops ops = {JOB_TRANSFER, sizeof(struct transfer_sender),
+                                               begin_page, send_page};
+    struct transfer_sender *sender = sender_of(page_reader_find(replica, to, replica->group));
+    if (sender != NULL && is_reading_for(sender, question)) {
+        return sender;
     }
-    sender->heard_at_ms = replica->ctx->now_ms;
-    sender->request = question->request;
-    sender->known = question->applied;
-    send_pages(replica, sender);
-}
-
-/* Before cluster version 4, each question gets one page, without new writes. */
-static void send_one_page(struct leaderless_replica *replica,
-                          node_id to,
-                          const struct leaderless_message *question)
-{
-    struct page page = {.shards = replica->shards};
-    struct leaderless_message message = {
-        .number = question->number,
-        .place = question->place,
-        .next = question->place,
-        .applied = replica->core.applied,
-    };
-    const int err =
-        page_read_stored(replica, &page, &question->applied, PAGE_KEYS_MAX, &message.next);
-    if (err == Q_OK) {
-        page_send(&page, replica->shards, to, replica->group, &message);
-    }
-    buf_deinit(&page.records);
-    node_judge_read(replica->ctx, err);
+    sender = sender_of(page_reader_new(replica, to, replica->group, &ops));
+    sender->reader.position = (struct scan_position){
+        .place = question->place, .upto = leaderless_since_decode(question->since)};
+    sender->number = question->number;
+    sender->is_resumable = question->since.size > 0;
+    sender->sent_count = question->sequence;
+    sender->acknowledged_count = question->sequence;
+    sender->window = WINDOW_MIN;
+    sender->round_trip_min_ms = UINT64_MAX;
+    sender->logged_at_start = wal_appended(replica->ctx->wal);
+    return sender;
 }
 
 void transfer_asked(struct leaderless_replica *replica,
@@ -257,32 +182,13 @@ void transfer_asked(struct leaderless_replica *replica,
     if (question->place == 0 && replica->machine.meta.applied_index < replica->departure_index) {
         return;
     }
-    if (question->since.size > 0) {
-        continue_transfer(replica, from, question);
-    } else {
-        send_one_page(replica, from, question);
+    struct transfer_sender *sender = question->asks || question->since.size == 0
+                                         ? restart_sender(replica, from, question)
+                                         : take_acknowledgement(replica, from, question);
+    if (sender != NULL) {
+        sender->reader.heard_at_ms = replica->ctx->now_ms;
+        sender->reader.known = question->applied;
+        sender->request = question->request;
+        request_page(sender);
     }
-}
-
-bool transfer_needs_write(struct leaderless_replica *replica, struct dot write)
-{
-    for (struct list *link = replica->senders.next; link != &replica->senders; link = link->next) {
-        const struct transfer_sender *sender = LIST_ITEM(link, struct transfer_sender, link);
-        if (replica->ctx->now_ms <= sender->heard_at_ms + IDLE_MS &&
-            !vector_covers(&sender->position.upto, write) &&
-            page_streams_reach(&replica->core, &sender->position.upto)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-void transfer_stop_sending(struct leaderless_replica *replica)
-{
-    for (struct list *link = replica->senders.next; link != &replica->senders;) {
-        struct transfer_sender *sender = LIST_ITEM(link, struct transfer_sender, link);
-        link = link->next;
-        heap_free(sender);
-    }
-    list_init(&replica->senders);
 }

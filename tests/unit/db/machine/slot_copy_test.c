@@ -3,6 +3,7 @@
 #include "core/cluster/slot.h"
 #include "db/flush.h"
 #include "db/machine/copy_format.h"
+#include "db/machine/pinned.h"
 #include "db/machine/slot_copy.h"
 #include "harness/seeds.h"
 #include "unit/db/collection/rows.h"
@@ -85,10 +86,27 @@ static int64_t offer(struct move *move, uint32_t number)
     return reply.integer;
 }
 
+/* Returns the view for end_scan. */
+static struct engine *begin_scan(struct move *move)
+{
+    slot_copy_begin_scan(move->copy);
+    struct engine *view = pinned_new(move->source.machine.engine);
+    pinned_note_change(view);
+    return view;
+}
+
+static void end_scan(struct move *move, struct engine *view, size_t size)
+{
+    REQUIRE(slot_copy_scan(move->copy, view, size) == Q_OK);
+    slot_copy_end_scan(move->copy);
+    view->ops->close(view);
+}
+
 /* The part also comes too early, and twice. */
 static void send_part(struct move *move, size_t size, bool is_frozen)
 {
     REQUIRE(slot_copy_produce(move->copy, size, is_frozen) == Q_OK);
+    end_scan(move, begin_scan(move), size);
     const uint32_t number = move->head.part++;
     REQUIRE(offer(move, number + 1) == number);
     for (int tries = 0; offer(move, number) != number + 1; tries++) {
@@ -203,9 +221,13 @@ TEST(the_target_ends_with_exactly_the_keys_of_the_source_whatever_is_written_mea
         }
         begin_copy(&move);
         for (uint64_t i = prng_below(&prng, 120); i > 0; i--) {
+            struct engine *view = prng_chance(&prng, 1, 3) ? begin_scan(&move) : NULL;
             write_randomly(&move, &prng);
             if (prng_chance(&prng, 1, 200)) {
                 (void)write_one(&move.source, (struct request){.op = flush_op()});
+            }
+            if (view != NULL) {
+                end_scan(&move, view, prng_between(&prng, 1, 500));
             }
             if (slot_copy_status(move.copy)->is_broken || prng_chance(&prng, 1, 60)) {
                 begin_copy(&move);

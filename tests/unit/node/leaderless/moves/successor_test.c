@@ -2,7 +2,7 @@
 #include "db/machine/versions.h"
 #include "harness/loose_world.h"
 #include "harness/node_inside.h"
-#include "node/leaderless/repair/page_reader.h"
+#include "node/background/bulk_scan.h"
 
 #include <stdio.h>
 
@@ -113,20 +113,12 @@ TEST(a_successor_returns_to_the_replica_on_its_node_when_that_answers_again)
 TEST(a_successor_reads_only_its_own_slots)
 {
     struct leaderless_replica *old = open_resharding(8);
-    const struct vector nothing = {0};
-    struct page page = {
-        .shards = old->shards, .keyspace = old->successor, .group = successor_of(old, 0)};
-    size_t own_count = 0;
     for (int i = 0; i < KEYS; i++) {
         REQUIRE(successor_holds(old, i));
-        own_count += successor_of(old, i) == page.group;
     }
-    size_t read_count = 0;
-    for (uint64_t place = 0; read_count == 0 || place != 0; read_count++) {
-        REQUIRE(page_read_stored(old, &page, &nothing, 1, &place) == Q_OK);
-    }
-    EXPECT(page.count == own_count && read_count < KEYS / 3);
-    buf_deinit(&page.records);
+    /* A page has 11 keys, and each successor's last one may be short. */
+    const uint64_t slices = bulk_scans_totals(old->ctx).slices;
+    EXPECT(slices >= KEYS / 11 && slices < KEYS / 3);
     loose_close();
 }
 

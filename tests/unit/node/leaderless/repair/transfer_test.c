@@ -3,8 +3,8 @@
 #include "harness/loose_world.h"
 #include "harness/node_inside.h"
 #include "harness/seeds.h"
+#include "node/background/bulk_scan.h"
 #include "node/raft/disk_space.h"
-#include "node/router/fetching.h"
 
 #include <stdio.h>
 
@@ -155,30 +155,29 @@ static bool is_slow(void *context)
 static void start_fetch(void *context, struct fetch *fetch)
 {
     struct fetch **pending = context;
-    REQUIRE(*pending == NULL && fetch->is_bulk);
+    REQUIRE(*pending == NULL && fetch->run != NULL);
     *pending = fetch;
 }
 
-TEST(a_sender_scans_only_rows_that_another_thread_has_read)
+TEST(a_page_is_read_once_by_another_thread_however_long_that_takes)
 {
     struct fetch *pending = NULL;
     const struct fetcher fetcher = {.context = &pending, .is_slow = is_slow, .start = start_fetch};
     open_behind(1);
     world.places[1].env.fetcher = &fetcher;
     world.places[2].env.fetcher = &fetcher;
-    for (int i = 0; page_bytes == 0; i++) {
+    for (int i = 0; pending == NULL; i++) {
         REQUIRE(i < 10000);
         root_step(&world);
     }
-    const uint64_t first_page = page_bytes;
-    root_run_for(&world, 300);
-    REQUIRE(pending != NULL && page_bytes == first_page);
+    root_run_for(&world, 2000); /* The receiver repeats its question. */
+    REQUIRE(page_bytes == 0);
     world.places[1].env.fetcher = NULL;
     world.places[2].env.fetcher = NULL;
-    const node_id sender = node_fetches_total(loose_node(1)->router) > 0 ? 1 : 2;
-    router_fetched(loose_node(sender)->router, pending);
+    pending->run(pending);
+    bulk_scans_fetched(pending);
     root_run_for(&world, 20);
-    EXPECT(page_bytes > first_page);
+    EXPECT(page_bytes > 0);
     finish_and_compare();
 }
 
@@ -274,7 +273,7 @@ TEST(the_sender_keeps_more_writes_for_a_receiver_that_pauses)
 
 TEST_MAIN(CASE(the_sender_keeps_more_writes_for_a_receiver_that_pauses),
           CASE(one_scan_brings_the_writes_that_are_made_during_it),
-          CASE(a_sender_scans_only_rows_that_another_thread_has_read),
+          CASE(a_page_is_read_once_by_another_thread_however_long_that_takes),
           CASE(a_transfer_resumes_after_a_long_cut),
           CASE(a_transfer_resumes_after_its_receiver_has_lost_power),
           CASE(replicas_agree_whatever_interrupts_a_transfer),

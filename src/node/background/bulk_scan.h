@@ -1,0 +1,83 @@
+/* Reads a shard for a background job, away from the event loop (docs/internals/background.md).
+ *
+ * A job requests one *slice* at a time. When the pacer allows it, a worker thread runs the job's
+ * `read` on a snapshot, and the job gets the result in a later turn.
+ *
+ *     idle ── request ──> queued ── begin ──> running: read ── end ──> idle
+ *
+ * A *pinned* scan reads one snapshot throughout. Any other takes a new one for each slice, right
+ * after `begin`, so what `begin` notes of a replica describes exactly the rows that `read` sees.
+ */
+#ifndef Q_NODE_BACKGROUND_BULK_SCAN_H
+#define Q_NODE_BACKGROUND_BULK_SCAN_H
+
+#include "node/background/pacer.h"
+#include "node/env.h"
+
+struct bulk_scan;
+struct bulk_scans;
+
+/* None of these is called from within a bulk_scan_* function. `begin` and `end` may request another
+ * slice, or free any scan; `begin` must then return false. */
+struct bulk_scan_ops {
+    /* In the event loop; may be NULL. False: the slice is not wanted any more. */
+    bool (*begin)(void *owner);
+    /* In a worker thread. It may use only `view`, and state that the event loop leaves alone while
+     * the slice runs. Only a pinned scan may keep iterators and values for the next slice. */
+    int (*read)(void *owner, struct engine *view);
+    /* In the event loop, with the result of `read`. Q_ECORRUPT has stopped the node by then. */
+    void (*end)(void *owner, int err);
+};
+
+/* For bulk_scan_request: the slice waits for as long as the pacer says. */
+#define BULK_SCAN_PATIENT UINT32_MAX
+
+/* `ops` and `owner` are borrowed. The caller owns the result. */
+struct bulk_scan *bulk_scan_new(const struct node_context *ctx,
+                                enum background_job job,
+                                const struct bulk_scan_ops *ops,
+                                void *owner);
+/* Also cancels. The job has released its iterators and values. */
+void bulk_scan_free(struct bulk_scan *scan);
+/* Takes the snapshot for all slices. Returns their view, which is borrowed. */
+struct engine *bulk_scan_pin(struct bulk_scan *scan);
+/* Queues a slice, unless one is running. It waits at most `wait_ms` for the pacer; a second request
+ * can only shorten that. */
+void bulk_scan_request(struct bulk_scan *scan, uint32_t wait_ms);
+/* Drops the slice without calling `end`. A running `read` fails at its next row, and this waits for
+ * it to return, so the job must discard the state that `read` works on. */
+void bulk_scan_cancel(struct bulk_scan *scan);
+void bulk_scan_set_urgency(struct bulk_scan *scan, unsigned urgency);
+bool bulk_scan_is_idle(const struct bulk_scan *scan);
+/* From the return of `begin` to the call of `end`. */
+bool bulk_scan_is_running(const struct bulk_scan *scan);
+
+/* For `begin`: the wait has run out before the pacer allowed the slice, which should be small. */
+bool bulk_scan_is_early(const struct bulk_scan *scan);
+/* For `read`: whether the slice has read as much as the pacer suggests. */
+bool bulk_scan_is_full(const struct bulk_scan *scan);
+/* For `read`: the bytes that the slice will send count against the rate, instead of those read. */
+void bulk_scan_set_output(struct bulk_scan *scan, size_t size);
+
+/* ---- all scans of a node ---- */
+
+struct bulk_scan_totals {
+    uint64_t slices;
+    uint64_t file_bytes;
+    uint64_t cpu_us;
+};
+
+struct bulk_scans *bulk_scans_new(struct node_context *ctx);
+/* All scans are freed before. */
+void bulk_scans_free(struct bulk_scans *scans);
+/* Calls `end` for the slices that have been read. */
+void bulk_scans_finish(struct bulk_scans *scans);
+/* Begins the slices that are due, in the order of their requests. */
+void bulk_scans_start(struct bulk_scans *scans);
+/* When one of these two has work; UINT64_MAX = not before a request, or the end of a read. */
+uint64_t bulk_scans_deadline(const struct bulk_scans *scans);
+/* From the fetcher: a fetch with `run` has ended. */
+void bulk_scans_fetched(struct fetch *fetch);
+struct bulk_scan_totals bulk_scans_totals(const struct node_context *ctx);
+
+#endif

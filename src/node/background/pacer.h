@@ -1,0 +1,81 @@
+/* Decides when a node's background jobs may work (docs/internals/background.md).
+ *
+ * A job works in slices and pays for each one afterwards, with a rest. Every limit is a rate or a
+ * share of the time, with a minimum above zero, so every job ends whatever the load.
+ */
+#ifndef Q_NODE_BACKGROUND_PACER_H
+#define Q_NODE_BACKGROUND_PACER_H
+
+#include "node/parts.h"
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+struct pacer;
+
+enum background_job {
+    JOB_SNAPSHOT,
+    JOB_TRANSFER,
+    JOB_RESHARD,
+    JOB_BACKUP,
+    JOB_CHECKSUM,
+    JOB_SCRUB,
+    JOB_FOLLOWER /* Its pace is set by a job on another node. */
+};
+
+/* One job's account with the pacer. Only `job` is set at first. */
+struct pace {
+    enum background_job job;
+    unsigned urgency; /* Each step doubles the job's rate, up to PACE_URGENCY_MAX. */
+    uint64_t free_at_us;
+};
+
+#define PACE_URGENCY_MAX 4
+
+struct slice_cost {
+    uint64_t size;    /* The bytes that count against the job's rate. */
+    uint64_t cpu_us;  /* Of the worker thread. */
+    uint64_t disk_us; /* The time for which it waited for the disk. */
+};
+
+/* `ctx` is borrowed. The caller owns the result. */
+struct pacer *pacer_new(const struct node_context *ctx);
+void pacer_free(struct pacer *pacer);
+struct pacer *node_pacer(const struct node_context *ctx);
+
+/* ---- foreground work ---- */
+
+/* Records a write and sync of the log that has just ended. */
+void pacer_note_sync(struct pacer *pacer, uint64_t now_ms, uint64_t took_us);
+/* Records that requests are in progress. */
+void pacer_note_requests(struct pacer *pacer);
+/* The share of the time in which background work may use the disk (base/disk_allowance.h). */
+unsigned pacer_disk_percent(const struct pacer *pacer, uint64_t now_ms);
+
+/* ---- slices ---- */
+
+/* When the job's next slice may begin; possibly in the past. */
+uint64_t pacer_due_ms(const struct pacer *pacer, const struct pace *pace);
+/* The bytes that a slice should read now. A late slice is larger, so that a busy event loop does
+ * not lower the rate. */
+size_t pacer_slice_size(const struct pacer *pacer, const struct pace *pace);
+/* Charges a slice that has just ended. */
+void pacer_charge(struct pacer *pacer, struct pace *pace, struct slice_cost cost);
+/* The urgency of a replica's refill that began at that value of wal_appended. Under heavy writes a
+ * slow refill makes every replica keep a long log. */
+unsigned pacer_refill_urgency(const struct pacer *pacer, uint64_t logged_at_start);
+
+/* ---- reshards, whose cost is mostly in logging and applying what they have read ---- */
+
+/* Whether `reshard-pace` asks for a rest now. It measures the CPU time between calls, so call it
+ * before each step. */
+bool pacer_reshard_rests(struct pacer *pacer);
+/* The end of the last such rest. */
+uint64_t pacer_reshard_due_ms(const struct pacer *pacer);
+/* Starts the rest that follows after keys were frozen for `frozen_ms`. */
+void pacer_note_freeze(struct pacer *pacer, uint64_t frozen_ms);
+/* Whether a reshard should wait for compactions, given whether they are behind. */
+bool pacer_awaits_compactions(struct pacer *pacer, bool are_behind);
+
+#endif
