@@ -1,7 +1,6 @@
 #!/usr/bin/python3
 # takes: 20 s
 """TLS handshakes take turns with requests. The node is paused while its input piles up."""
-import asyncio
 import contextlib
 import resource
 import select
@@ -139,30 +138,36 @@ def whole_crowd():
     most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
 
-    async def log_in(port):
-        while True:
-            try:
-                reader, writer = await asyncio.open_connection("127.0.0.1", port, ssl=settings,
-                                                               ssl_handshake_timeout=300)
-                writer.write(encode("AUTH", "admin", PASSWORD))
-                reply = await reader.readline()
-                if reply == b"+OK\r\n":
-                    return writer
-                writer.close()
-                failures.append(reply)
-            except OSError as error:
-                failures.append(type(error).__name__)
-            await asyncio.sleep(0.1)
+    def log_in(client):
+        try:
+            client.complete(client.tls.do_handshake)
+            client.tls.write(encode("AUTH", "admin", PASSWORD))
+            client.send()
+        except (OSError, AssertionError) as error:
+            failures.append(repr(error))
 
-    async def connect_all(node):
-        tasks = [asyncio.create_task(log_in(node.resp(1))) for _ in range(count)]
-        done, _ = await asyncio.wait(tasks, timeout=300)
-        note(f"{len(failures)} retries: {set(failures)}")
-        equal(len([task.result() for task in done]), count)
+    def is_in(client):
+        with contextlib.suppress(OSError, AssertionError):
+            if client.complete(client.tls.read) == b"+OK\r\n":
+                return True
+        client.socket.close()
+        return False
 
     with TlsServe(1, settings, with_password(authority)) as node:
         node.start_all()
-        asyncio.run(connect_all(node))
+        inside = []
+        for _ in range(10):
+            crowd = []
+            for _ in range(count - len(inside)):
+                crowd.append(Handshake(node.resp(1), settings))
+                crowd[-1].send()
+            for client in crowd:
+                log_in(client)
+            inside += filter(is_in, crowd)
+            note(f"{len(inside)} are in; failed handshakes: {len(failures)} {set(failures)}")
+            if len(inside) == count:
+                break
+        equal(len(inside), count)
 
 
 if __name__ == "__main__":
