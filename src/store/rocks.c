@@ -555,6 +555,7 @@ static int open_in(const char *directory,
     rocks->engine.ops = &ops;
     rocks->options = rocks_options_new(mode.cache_size);
     if (mode.settings != NULL) {
+        rocksdb_options_set_disable_auto_compactions(rocks->options, mode.settings->starts_paused);
         rocks->loader = rocks_loader_new(directory, rocks->options, mode.settings);
     }
     rocks->cache_size = mode.cache_size;
@@ -582,9 +583,13 @@ static int open_in(const char *directory,
         return err;
     }
     if (rocks->loader != NULL) {
+        rocks_loader_note_open(rocks->loader, rocks->db);
         rocks->reclaimer = reclaimer_new(directory, rocks->db, rocks_loader_pace(rocks->loader));
         rocks->filter =
             rocks_filter_new(rocks->db, rocks_loader_pace(rocks->loader), mode.filter_size);
+    }
+    if (mode.settings != NULL && mode.settings->starts_paused) {
+        reclaimer_note_paused(rocks->reclaimer);
     }
     *out_engine = &rocks->engine;
     return Q_OK;

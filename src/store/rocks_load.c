@@ -7,6 +7,7 @@
 #include "base/prefetch.h"
 #include "store/compaction_gate.h"
 #include "store/rocks_ingester.h"
+#include "store/rocks_layout.h"
 #include "store/rocks_level0.h"
 #include "store/rocks_options.h"
 
@@ -65,6 +66,7 @@ struct rocks_loader {
     struct compaction_gate gate;
     pthread_mutex_t lock; /* Guards `level0`. Never held during a call of RocksDB. */
     struct level0_view level0;
+    _Atomic(rocksdb_t *) db; /* Borrowed; NULL until it is open. */
     char path[];
 };
 
@@ -144,12 +146,24 @@ static uint64_t estimate_compaction(struct rocks_loader *loader)
     return is_known ? rocks_level0_compaction_bytes(&view.memory, view.files) : UNKNOWN_BYTES;
 }
 
+static void await_space(struct rocks_loader *loader)
+{
+    char directory[PATH_MAX];
+    const size_t size = strlen(loader->path) - strlen(FILE_NAME);
+    (void)snprintf(directory, sizeof directory, "%.*s", (int)size, loader->path);
+    rocksdb_t *db = atomic_load(&loader->db);
+    if (db != NULL) {
+        rocks_layout_await_space(db, directory);
+    }
+}
+
 /* RocksDB makes a filter before a compaction opens its inputs, and destroys it at the end. */
 static rocksdb_compactionfilter_t *begin_compaction(void *context,
                                                     rocksdb_compactionfiltercontext_t *about)
 {
     (void)about;
     struct rocks_loader *loader = context;
+    await_space(loader);
     compaction_gate_begin(&loader->gate, estimate_compaction(loader));
     loader->compaction =
         (struct paced_job){.pace = &loader->pace, .need = compaction_need, .context = loader};
@@ -421,6 +435,11 @@ struct rocks_loader *rocks_loader_new(const char *directory,
         rocksdb_compactionfilterfactory_create(loader, factory_gone, begin_compaction, filter_name);
     rocksdb_options_set_compaction_filter_factory(options, factory); /* They own it. */
     return loader;
+}
+
+void rocks_loader_note_open(struct rocks_loader *loader, rocksdb_t *db)
+{
+    atomic_store(&loader->db, db);
 }
 
 void rocks_loader_free(struct rocks_loader *loader)

@@ -20,6 +20,8 @@ struct rocks_loader *rocks_loader_new(const char *directory,
                                       rocksdb_options_t *options,
                                       const struct rocks_settings *settings);
 void rocks_loader_free(struct rocks_loader *loader);
+/* From now on, compactions wait for disk space (rocks_layout_await_space). */
+void rocks_loader_note_open(struct rocks_loader *loader, rocksdb_t *db);
 struct rocks_pace *rocks_loader_pace(struct rocks_loader *loader);
 struct compaction_gate *rocks_loader_gate(struct rocks_loader *loader);
 

@@ -11,6 +11,8 @@
 #define BLOOM_BITS         10
 #define INFO_LOG_SIZE      ((size_t)4 * 1024 * 1024)
 #define INFO_LOG_COUNT     2
+/* The manifest is written anew at this size. It takes about 200 bytes for each table file. */
+#define MANIFEST_SIZE_MAX ((size_t)4 * 1024 * 1024)
 /* Index entries between restart points are delta-encoded, so more of them fit into the cache. */
 #define INDEX_RESTART_INTERVAL 8
 
@@ -55,6 +57,9 @@ rocksdb_options_t *rocks_options_new(size_t cache_size)
     rocksdb_options_set_compression(options, rocksdb_lz4_compression);
     rocksdb_options_set_level_compaction_dynamic_level_bytes(options, 1);
     rocksdb_options_set_max_compaction_bytes(options, ROCKS_COMPACTION_SIZE_MAX);
+    rocksdb_options_set_max_manifest_file_size(options, MANIFEST_SIZE_MAX);
+    /* Otherwise a compaction reserves 70 MiB for each output file, however little it writes. */
+    set_from_text(options, "allow_fallocate=false");
     rocksdb_options_set_max_log_file_size(options, INFO_LOG_SIZE);
     rocksdb_options_set_keep_log_file_num(options, INFO_LOG_COUNT);
     rocksdb_options_set_info_log_level(options, 2); /* Warnings. */

@@ -21,6 +21,7 @@ static const char *const NAMES[ROCKS_PROPERTY_COUNT] = {
     [ROCKS_LIVE_SIZE] = "rocksdb.live-sst-files-size",
     [ROCKS_PENDING_SIZE] = "rocksdb.estimate-pending-compaction-bytes",
     [ROCKS_RUNNING_COMPACTIONS] = "rocksdb.num-running-compactions",
+    [ROCKS_SNAPSHOTS] = "rocksdb.num-snapshots",
 };
 
 uint64_t rocks_number(rocksdb_t *db, enum rocks_property property)

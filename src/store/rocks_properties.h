@@ -16,6 +16,7 @@ enum rocks_property {
     ROCKS_LIVE_SIZE,
     ROCKS_PENDING_SIZE,
     ROCKS_RUNNING_COMPACTIONS,
+    ROCKS_SNAPSHOTS,
     ROCKS_PROPERTY_COUNT
 };
 uint64_t rocks_number(rocksdb_t *db, enum rocks_property property);

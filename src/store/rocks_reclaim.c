@@ -5,6 +5,7 @@
 #include "base/os/heap.h"
 #include "base/os/thread.h"
 #include "store/dead_bytes.h"
+#include "store/rocks_layout.h"
 #include "store/rocks_level0.h"
 #include "store/rocks_options.h"
 
@@ -23,6 +24,8 @@
 #define BUSY_PART      2
 #define EAGER_SIZE_MIN ((uint64_t)64 * 1024)
 #define EAGER_PART     50
+#define SMALL_SIZE_MIN ((uint64_t)1024 * 1024)
+#define SMALL_PART     5
 /* Garbage that is not worth it is looked at again so seldom. */
 #define LOOK_MS 1000
 /* For the files that RocksDB writes besides tables. */
@@ -42,6 +45,10 @@ struct reclaimer {
     struct reclaim_order order; /* Of the thread. */
     uint64_t next_at_ms;
     atomic_uint_fast64_t reclaims;
+    atomic_uint_fast64_t judged_garbage; /* Its size when it was last looked at in vain. */
+    uint64_t counted_garbage; /* Its size, and what was free, when the live rows did not fit. */
+    uint64_t counted_free;
+    atomic_bool is_reclaiming;
     atomic_bool is_done;
     atomic_bool is_closing;
     atomic_bool is_batching; /* As RocksDB was last told. */
@@ -154,10 +161,14 @@ static uint64_t stored_in(const struct reclaimer *reclaimer, const struct dead_r
                              bytes_of(bounds.to, sizeof bounds.to));
 }
 
+static uint64_t part_of(struct reclaim_order order)
+{
+    return order.is_eager ? EAGER_PART : order.stays_small ? SMALL_PART : BUSY_PART;
+}
+
 static bool is_worth_it(const struct reclaimer *reclaimer, const struct dead_range *range)
 {
-    return range->size >=
-           stored_in(reclaimer, range) / (reclaimer->order.is_eager ? EAGER_PART : BUSY_PART);
+    return range->size >= stored_in(reclaimer, range) / part_of(reclaimer->order);
 }
 
 /* The first range from `from` on that is worth it, with those behind it that are as well: files
@@ -183,7 +194,8 @@ static struct dead_range choose(const struct reclaimer *reclaimer,
 /* A compaction writes at most what is alive before it frees anything. */
 static bool fits(const struct reclaimer *reclaimer, uint64_t garbage)
 {
-    if (reclaimer->order.free >= reclaimer->order.need) {
+    if (reclaimer->order.free >= reclaimer->order.need ||
+        reclaimer->order.free >= rocks_layout_of(reclaimer->db).compaction_max + FREE_MIN) {
         return true;
     }
     const double raw = (double)rocks_raw_size(reclaimer->db);
@@ -196,6 +208,8 @@ static bool fits(const struct reclaimer *reclaimer, uint64_t garbage)
 static void compact(struct reclaimer *reclaimer, struct dead_range range)
 {
     const struct dead_bounds bounds = dead_bytes_bounds_of(&range);
+    rocks_layout_split_wide(reclaimer->db, bytes_of(bounds.from, sizeof bounds.from),
+                            bytes_of(bounds.to, sizeof bounds.to), ROCKS_COMPACTION_SIZE_MAX);
     rocksdb_compactoptions_t *options = rocksdb_compactoptions_create();
     rocksdb_compactoptions_set_exclusive_manual_compaction(options, 0);
     rocksdb_compactoptions_set_bottommost_level_compaction(options, BOTTOMMOST_FORCE_OPTIMIZED);
@@ -214,7 +228,44 @@ static void compact(struct reclaimer *reclaimer, struct dead_range range)
 
 static uint64_t size_min(struct reclaim_order order)
 {
-    return order.is_eager ? EAGER_SIZE_MIN : BUSY_SIZE_MIN;
+    return order.is_eager ? EAGER_SIZE_MIN : order.stays_small ? SMALL_SIZE_MIN : BUSY_SIZE_MIN;
+}
+
+/* On a nearly full disk the estimate's margin is more than is free, so the rows are counted. */
+static bool live_rows_fit(struct reclaimer *reclaimer, uint64_t garbage)
+{
+    const uint64_t free = reclaimer->order.free;
+    const bool has_changed = garbage > reclaimer->counted_garbage + EAGER_SIZE_MIN ||
+                             garbage < reclaimer->counted_garbage ||
+                             free > reclaimer->counted_free + FREE_MIN;
+    if (!has_changed || rocks_number(reclaimer->db, ROCKS_SNAPSHOTS) > 0) {
+        return false; /* A compaction also writes the rows that a snapshot sees. */
+    }
+    if (rocks_layout_rows_fit(reclaimer->db, free - FREE_MIN, &reclaimer->is_closing)) {
+        return true;
+    }
+    reclaimer->counted_garbage = garbage;
+    reclaimer->counted_free = free;
+    return false;
+}
+
+/* Whether to compact *range, which has the most garbage. It may be widened to all keys. */
+static bool decide(struct reclaimer *reclaimer, struct dead_range *range, uint64_t all_garbage)
+{
+    const struct reclaim_order order = reclaimer->order;
+    const bool has_garbage = range->size >= size_min(order);
+    if (has_garbage && fits(reclaimer, range->size)) {
+        return true;
+    }
+    if (!order.stays_small) {
+        return false;
+    }
+    const struct rocks_layout layout = rocks_layout_of(reclaimer->db);
+    const bool has_unmerged =
+        layout.unmerged >= SMALL_SIZE_MIN && layout.unmerged >= layout.size / part_of(order);
+    *range = (struct dead_range){0, ((uint64_t)1 << 8 * DEAD_PREFIX_SIZE) - 1, all_garbage};
+    return (has_garbage || has_unmerged) &&
+           (fits(reclaimer, all_garbage) || live_rows_fit(reclaimer, all_garbage));
 }
 
 /* One compaction: what is free is to be measured anew for the next. */
@@ -237,9 +288,15 @@ static void *run(void *context)
         const struct dead_range range = choose(reclaimer, &garbage, &from);
         best = range.size > best.size ? range : best;
     }
+    const uint64_t all_garbage = dead_bytes_size(&garbage);
     dead_bytes_deinit(&garbage);
-    if (best.size >= size_min(reclaimer->order) && fits(reclaimer, best.size)) {
+    if (decide(reclaimer, &best, all_garbage)) {
+        atomic_store(&reclaimer->is_reclaiming, true);
         compact(reclaimer, best);
+        atomic_store(&reclaimer->judged_garbage, 0);
+        atomic_store(&reclaimer->is_reclaiming, false);
+    } else {
+        atomic_store(&reclaimer->judged_garbage, all_garbage);
     }
     Q_CHECK(pthread_mutex_unlock(&reclaimer->compacting) == 0);
     atomic_store(&reclaimer->is_done, true);
@@ -285,6 +342,11 @@ void reclaimer_free(struct reclaimer *reclaimer)
     heap_free(reclaimer);
 }
 
+void reclaimer_note_paused(struct reclaimer *reclaimer)
+{
+    reclaimer->is_paused = true;
+}
+
 bool reclaimer_purge(struct reclaimer *reclaimer, struct bytes from, struct bytes to, uint64_t free)
 {
     /* Only rows outside of the range are written again. */
@@ -313,6 +375,8 @@ struct rocks_usage reclaimer_usage(struct reclaimer *reclaimer)
         .garbage = garbage,
         .is_batching = reclaimer_is_batching(reclaimer),
         .reclaims = atomic_load(&reclaimer->reclaims),
+        .is_reclaiming = atomic_load(&reclaimer->is_reclaiming) ||
+                         garbage > atomic_load(&reclaimer->judged_garbage) + SMALL_SIZE_MIN,
         .is_compacting = rocks_is_compacting(reclaimer->db),
     };
 }
@@ -329,17 +393,17 @@ void reclaimer_run(struct reclaimer *reclaimer, struct reclaim_order order)
         join(reclaimer);
     }
     const struct rocks_usage usage = reclaimer_usage(reclaimer);
-    if (reclaimer->has_thread || order.free < FREE_MIN) {
+    if (order.free < FREE_MIN) {
         return;
     }
     const bool is_short = order.free < order.need;
-    if (is_short != reclaimer->is_paused && !usage.is_compacting) {
+    if (is_short != reclaimer->is_paused) {
         rocks_set_option(reclaimer->db, "disable_auto_compactions", is_short);
         reclaimer->is_paused = is_short;
     }
-    const bool has_work =
-        usage.garbage >= size_min(order) || order.is_batching != usage.is_batching;
-    if (!has_work || clock_monotonic_ms() < reclaimer->next_at_ms ||
+    const bool has_work = usage.garbage >= size_min(order) || order.stays_small ||
+                          order.is_batching != usage.is_batching;
+    if (!has_work || reclaimer->has_thread || clock_monotonic_ms() < reclaimer->next_at_ms ||
         (is_short && usage.is_compacting)) {
         return;
     }

@@ -10,6 +10,7 @@
 #ifndef Q_STORE_ROCKS_SPACE_H
 #define Q_STORE_ROCKS_SPACE_H
 
+#include "base/os/buf.h"
 #include "store/engine.h"
 
 /* Input of one compaction, about; less than RocksDB's default, because as much must be free. */
@@ -20,7 +21,8 @@ struct rocks_usage {
     uint64_t garbage;  /* Estimated, before compression. */
     uint64_t reclaims; /* Compactions for the sake of garbage, since the start. */
     bool is_compacting;
-    bool is_batching; /* See struct reclaim_order. */
+    bool is_reclaiming; /* Garbage is being compacted, or much of it has yet to be looked at. */
+    bool is_batching;   /* See struct reclaim_order. */
 };
 struct rocks_usage rocks_usage(struct engine *engine);
 /* Whether so much waits for compaction that writes may soon stall. Takes RocksDB's mutex. */
@@ -31,12 +33,26 @@ const char *rocks_take_filter_error(struct engine *engine);
 /* Approximate bytes that the keys [from, to) take in files. */
 uint64_t rocks_size_of(struct engine *engine, struct bytes from, struct bytes to);
 
+/* Bytes in a database's directory. */
+struct rocks_files {
+    uint64_t tables;   /* Also those that a compaction is writing, or has replaced. */
+    uint64_t flushing; /* The file that a flush is writing. */
+};
+struct rocks_files rocks_files_in(const char *directory);
+
+/* Appends the names of the table files that the closed database in `directory` uses. Writes nothing
+ * there. False if it cannot be opened. */
+bool rocks_list_tables(const char *directory, struct buf *out_names);
+
 struct reclaim_order {
     bool is_eager;    /* A little garbage is worth it: the node is idle, or space is needed. */
     bool needs_space; /* Compactions are not paced. */
     bool is_batching; /* Level 0 collects more flushes, which trades space for fewer writes. */
     uint64_t free;    /* Bytes of the disk that a compaction may use. */
     uint64_t need;    /* Bytes that any compaction is content with. */
+    /* The size is to stay near that of the live data. Overwritten values are not counted as
+     * garbage, so the upper levels are merged down once they are a fifth of it, or 2 % if eager. */
+    bool stays_small;
 };
 /* Starts compacting what is worth it and fits, unless that is under way. While less than `need` is
  * free, RocksDB begins no compaction of its own: one that hits a full disk stops the engine. */

@@ -6,6 +6,10 @@
 #include "harness/test.h"
 #include "server/flush_thread.h"
 #include "store/dead_bytes.h"
+#include "store/rocks_ingester.h"
+#include "store/rocks_layout.h"
+#include "store/rocks_options.h"
+#include "store/rocks_properties.h"
 #include "store/rocks_space.h"
 #include "store/table.h"
 
@@ -139,6 +143,81 @@ TEST(values_that_became_small_are_garbage_and_only_what_stays_needs_room)
     EXPECT(is_about(rocks_usage(bench.rocks).garbage, ALL));
     expect_space_back(&bench,
                       (struct reclaim_order){.is_eager = true, .free = 3 * ALL, .need = AMPLE});
+}
+
+TEST(overwritten_values_are_compacted_when_the_database_is_to_stay_small)
+{
+    struct bench bench;
+    temporary_directory_make(&bench.directory);
+    open_engines(&bench);
+    for (int i = 0; i < 3; i++) {
+        write_rows(&bench, 1, ENGINE_PUT, i < 2 ? VALUE_SIZE / 2 : VALUE_SIZE);
+        flush(&bench);
+    }
+    EXPECT(rocks_usage(bench.rocks).garbage == 0);
+    expect_space_back(&bench, (struct reclaim_order){.stays_small = true, .free = AMPLE});
+}
+
+TEST(a_compaction_runs_if_the_live_rows_fit_although_the_estimates_margin_does_not)
+{
+    struct bench bench;
+    bench_open(&bench);
+    write_rows(&bench, 1, ENGINE_DELETE, 0);
+    flush(&bench);
+    const atomic_bool never = false;
+    EXPECT(!rocks_layout_rows_fit(rocks_handles_of(bench.rocks).db, ALL, &never));
+    const uint64_t free = ALL + ALL / 10 + (1 << 20);
+    expect_space_back(
+        &bench,
+        (struct reclaim_order){.is_eager = true, .stays_small = true, .free = free, .need = AMPLE});
+}
+
+/* The files of the last level but one, after all above it was compacted into it. */
+static int files_before_last_compaction(bool splits)
+{
+    struct bench bench;
+    bench_open(&bench);
+    rocksdb_t *db = rocks_handles_of(bench.rocks).db;
+    rocks_set_option(db, "target_file_size_base", ALL / 10);
+    write_rows(&bench, 1, ENGINE_PUT, VALUE_SIZE);
+    flush(&bench);
+    rocksdb_compact_range(db, NULL, 0, NULL, 0);
+    rocks_set_option(db, "max_bytes_for_level_base", ALL + ALL / 2);
+    rocks_set_option(db, "max_bytes_for_level_multiplier", 2);
+    rocks_set_option(db, "max_compaction_bytes", ALL / 4);
+    rocks_set_option(db, "level0_file_num_compaction_trigger", 1);
+    write_rows(&bench, 1, ENGINE_PUT, 8);
+    flush(&bench);
+    rocks_layout_split_wide(db, bytes_of(BOUNDS[0], 4), bytes_of(BOUNDS[3], 4),
+                            splits ? ALL / 4 : AMPLE);
+    rocksdb_flushoptions_t *options = rocksdb_flushoptions_create();
+    char *error = NULL;
+    rocksdb_flush(db, options, &error);
+    rocksdb_flushoptions_destroy(options);
+    for (int i = 0; i < 60000 && rocks_level0_measure(db).files > 0; i++) {
+        (void)usleep(1000);
+    }
+    char *text = rocksdb_property_value(db, "rocksdb.num-files-at-level5");
+    int64_t count = 0;
+    REQUIRE(error == NULL && bytes_to_int64(bytes_of_text(text), &count));
+    rocksdb_free(text);
+    close_engines(&bench);
+    temporary_directory_remove(&bench.directory);
+    return (int)count;
+}
+
+TEST(a_flush_that_spans_the_last_level_is_split_before_it_is_compacted)
+{
+    EXPECT(files_before_last_compaction(false) == 1);
+    EXPECT(files_before_last_compaction(true) > 2);
+}
+
+TEST(the_manifest_has_a_size_limit)
+{
+    rocksdb_options_t *options = rocks_options_new(ALL);
+    const size_t limit = rocksdb_options_get_max_manifest_file_size(options);
+    rocksdb_options_destroy(options);
+    EXPECT(limit <= 4 << 20);
 }
 
 TEST(ranges_of_dead_bytes_stay_disjoint_and_keep_their_sum)
@@ -301,5 +380,9 @@ TEST_MAIN(CASE(the_last_reader_of_compacted_files_does_not_wait_for_their_deleti
           CASE(seven_flushes_skip_compression_after_one_that_did_not_shrink),
           CASE(deleted_rows_are_garbage_also_after_a_restart),
           CASE(a_deleted_range_is_garbage),
+          CASE(overwritten_values_are_compacted_when_the_database_is_to_stay_small),
+          CASE(a_compaction_runs_if_the_live_rows_fit_although_the_estimates_margin_does_not),
+          CASE(a_flush_that_spans_the_last_level_is_split_before_it_is_compacted),
+          CASE(the_manifest_has_a_size_limit),
           CASE(values_that_became_small_are_garbage_and_only_what_stays_needs_room),
           CASE(ranges_of_dead_bytes_stay_disjoint_and_keep_their_sum))
