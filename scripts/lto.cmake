@@ -26,7 +26,8 @@ if(QUORATE_LTO AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_BUILD_TYPE STREQ
     core/leaderless/holders.c core/leaderless/write_round.c node/leaderless/shards.c
     node/leaderless/rounds/round_write.c node/links/peer_health.c node/links/peers.c
     node/raft/applying.c node/raft/changes.c node/raft/groups.c node/raft/outcomes.c
-    node/raft/disk_space.c node/raft/maintenance.c node/router/blocking/blocking.c
+    node/raft/disk_intake.c node/raft/disk_space.c
+    node/raft/maintenance.c node/router/blocking/blocking.c
     node/raft/replica.c node/raft/shard_clock.c node/raft/snapshot_receive.c
     node/raft/recent_messages.c
     node/router/admission.c node/router/answering.c node/router/attached_reads.c

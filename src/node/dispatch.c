@@ -6,6 +6,7 @@
 #include "node/control/health/local_status.h"
 #include "node/control/health/reachability.h"
 #include "node/control/health/replica_health.h"
+#include "node/control/lifecycle/replica_drop.h"
 #include "node/control/map/map_exchange.h"
 #include "node/control/membership/about.h"
 #include "node/control/membership/claims.h"
@@ -197,6 +198,7 @@ static void receive_by_type(struct node *node,
     case PEER_ALIVE: liveness_heard(node->groups, from, r); return;
     case PEER_LINKS: reachability_receive(node->control, from, header, r); return;
     case PEER_SPACE: disk_space_receive(node->groups, from, r); return;
+    case PEER_DROP: replica_drop_receive(node->control, from, r); return;
     case PEER_MEMORY:
         memory_limits_receive(node->groups, from, header->from_incarnation, r);
         return;

@@ -10,6 +10,7 @@
 #include "node/control/health/reachability.h"
 #include "node/control/health/replica_health.h"
 #include "node/control/lifecycle/lifecycle.h"
+#include "node/control/lifecycle/replica_drop.h"
 #include "node/control/map/map_exchange.h"
 #include "node/control/map/root.h"
 #include "node/control/membership/about.h"
@@ -112,6 +113,7 @@ static void start_groups(struct node *node)
     X(control, placing_turn, placing_deadline)                                                     \
     X(control, resharding_turn, resharding_deadline)                                               \
     X(control, planning_turn, planning_deadline)                                                   \
+    X(control, replica_drop_tick, replica_drop_deadline)                                           \
     X(control, retire_tick, retire_deadline)                                                       \
     X(links, pieces_turn, pieces_deadline)                                                         \
     X(router, large_replies_turn, large_replies_deadline)                                          \

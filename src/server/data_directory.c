@@ -21,6 +21,9 @@
 
 #define LOCK_NAME "LOCK"
 
+#define FIRST_START_SPACE ((uint64_t)16 * 1024 * 1024)
+#define RESTART_SPACE     ((uint64_t)4 * 1024 * 1024)
+
 static int error_of_errno(int number)
 {
     return number == ENOSPC || number == EDQUOT ? Q_ENOSPC : Q_EIO;
@@ -321,13 +324,20 @@ int data_directory_look(const char *path,
     return result;
 }
 
+uint64_t data_directory_space_min(const char *path)
+{
+    char current[PATH_MAX];
+    (void)snprintf(current, sizeof current, "%.4080s/db/CURRENT", path);
+    return access(current, F_OK) == 0 ? RESTART_SPACE : FIRST_START_SPACE;
+}
+
 bool data_directory_has_space(const char *path)
 {
     struct statvfs status;
     if (statvfs(path, &status) != 0) {
         return true;
     }
-    return (uint64_t)status.f_bavail * status.f_frsize >= DATA_DIRECTORY_SPACE_MIN;
+    return (uint64_t)status.f_bavail * status.f_frsize >= data_directory_space_min(path);
 }
 
 bool data_directory_is_abandoned(const char *path)

@@ -12,8 +12,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define DATA_DIRECTORY_SPACE_MIN ((uint64_t)16 * 1024 * 1024)
-
 struct data_directory {
     int lock_fd; /* Owned; the lock goes with the process. */
 };
@@ -31,7 +29,10 @@ int data_directory_look(const char *path,
                         struct data_directory *out_directory,
                         char *error,
                         size_t error_size);
-/* False when less than DATA_DIRECTORY_SPACE_MIN is free there: RocksDB must not even be opened then
+/* The free bytes that a start needs. Fewer once there is a database, because a running node may use
+ * most of its reserve. */
+uint64_t data_directory_space_min(const char *path);
+/* False when less than that is free there: RocksDB must not even be opened then
  * (the library aborts the process when it cannot write while it opens). True when that cannot be
  * told, as for a directory that is not there yet. */
 bool data_directory_has_space(const char *path);

@@ -7,6 +7,7 @@
 #include "db/script/sandbox.h"
 #include "server/allocator.h"
 #include "server/commands/commands.h"
+#include "server/config/cell_config.h"
 #include "server/config/unused_settings.h"
 #include "server/damage/damage.h"
 #include "server/data_directory.h"
@@ -14,6 +15,7 @@
 #include "server/process.h"
 #include "server/program.h"
 #include "server/removed_data.h"
+#include "server/spare_files.h"
 #include "server/standby.h"
 
 #include <errno.h>
@@ -153,13 +155,21 @@ static int open_process(const struct config *config,
                         char *error,
                         size_t error_size)
 {
+    for (size_t cell = 0; cell < config->cell_count; cell++) {
+        char directory[sizeof config->data_directory];
+        if (cell_config_directory(config, cell, directory, sizeof directory) &&
+            !data_directory_has_space(directory)) {
+            spare_files_delete(directory);
+        }
+    }
     for (unsigned waited_s = 0;;) {
         int result = Q_ENOSPC;
         if (data_directory_has_space(config->data_directory)) {
             result = open_healing(config, out_process, error, error_size);
         } else {
             (void)snprintf(error, error_size, "less than %llu MiB are free there",
-                           (unsigned long long)DATA_DIRECTORY_SPACE_MIN >> 20);
+                           (unsigned long long)data_directory_space_min(config->data_directory) >>
+                               20);
         }
         if (result != Q_ENOSPC) {
             return result;

@@ -316,6 +316,7 @@ static int open_engines(struct server *server, uint64_t hash_seed, char *error, 
     const struct rocks_settings settings = {.urgency = &server->flush_thread.urgency,
                                             .process_reasons = server->place.compaction_reasons,
                                             .cache_size = budget->block_cache,
+                                            .starts_paused = storage_watch_is_tight(server),
                                             .level0_rows_max = budget->size / COMPACTION_PART,
                                             .small_compaction_max =
                                                 budget->size / SMALL_COMPACTION_PART};

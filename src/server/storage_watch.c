@@ -9,6 +9,7 @@
 #include "server/server_private.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <sys/statvfs.h>
 
 #define MIB ((uint64_t)1024 * 1024)
@@ -23,17 +24,15 @@
 #define BATCHING_SIZE_MIN (512 * MIB)
 
 /* RocksDB's numbers are behind its mutex. */
-#define LOOK_MS        100
+#define LOOK_US        100000
+#define LOOK_FACTOR    50
+#define DELETION_US    1000000
 #define LOG_SHRINK_MIN (4 * MIB)
 #define IDLE_AFTER_MS  20000
 /* Deletions are flushed early when they free so much; when space is needed, whatever they free. */
 #define FREED_MIN      MIB
+#define FREED_PART     16 /* Of the data, on a busy node. */
 #define FLUSH_EVERY_MS 1000
-
-static uint64_t minus(uint64_t a, uint64_t b)
-{
-    return a > b ? a - b : 0;
-}
 
 /* What a compaction may write before it frees its input. */
 static uint64_t compaction_need(const struct server *server, uint64_t data)
@@ -41,25 +40,41 @@ static uint64_t compaction_need(const struct server *server, uint64_t data)
     return min_u64(data, max_u64(COMPACTION_MAX, LEVEL_0_TABLES * server->config.table_memory));
 }
 
-/* What is free, without what the compaction under way will give back. */
-static uint64_t lasting_free(struct server *server, uint64_t flushes)
+/* On a disk that is tight, it matters which files are there only until a compaction or a flush has
+ * ended. They change fast, so they are looked at as often as that is cheap. */
+static void look(struct server *server, uint64_t flushes)
 {
     struct storage_watch *watch = &server->storage;
-    const uint64_t now_ms = clock_monotonic_ms();
-    const bool looks = now_ms >= watch->look_at_ms || flushes != watch->looked_at_flushes;
-    if (looks) {
-        watch->look_at_ms = now_ms + LOOK_MS;
-        watch->looked_at_flushes = flushes;
-        watch->rocks = rocks_usage(server->rocks);
-        watch->knows_backlog = false;
+    const uint64_t now_us = clock_monotonic_us();
+    if (now_us < watch->look_at_us && flushes == watch->looked_at_flushes) {
+        return;
     }
-    const struct wal_stats log = wal_stats(node_wal(server->node->ctx));
-    const uint64_t own = watch->rocks.size + log.disk_bytes + log.retained_bytes;
-    if (looks && !watch->rocks.is_compacting) {
-        watch->calm_room = watch->free + own;
+    watch->look_at_us = now_us + LOOK_US;
+    watch->looked_at_flushes = flushes;
+    watch->looked_at_free = watch->free;
+    watch->rocks = rocks_usage(server->rocks);
+    watch->knows_backlog = false;
+    watch->files = (struct rocks_files){0};
+    if (watch->free < 3 * compaction_need(server, UINT64_MAX)) {
+        char path[sizeof server->config.data_directory + 8];
+        (void)snprintf(path, sizeof path, "%s/db", server->config.data_directory);
+        watch->files = rocks_files_in(path);
+        watch->look_at_us =
+            now_us + min_u64(LOOK_US, LOOK_FACTOR * (clock_monotonic_us() - now_us));
     }
-    const uint64_t most = watch->free + compaction_need(server, watch->rocks.size);
-    return max_u64(watch->free, min_u64(most, minus(watch->calm_room, own)));
+    if (watch->rocks.is_compacting) {
+        watch->compacted_at_us = now_us;
+    }
+}
+
+/* What a compaction occupies and will give back: its output, or for a moment after its end its
+ * input. Space that has become free since the last look may be just that. */
+static uint64_t compacting_size(const struct server *server)
+{
+    const struct storage_watch *watch = &server->storage;
+    const uint64_t gained = minus_u64(watch->free, watch->looked_at_free);
+    const uint64_t unused = minus_u64(watch->files.tables, watch->rocks.size + gained);
+    return clock_monotonic_us() < watch->compacted_at_us + DELETION_US ? unused : 0;
 }
 
 static struct disk_usage measure(void *context)
@@ -73,16 +88,24 @@ static struct disk_usage measure(void *context)
     watch->total = (uint64_t)status.f_blocks * status.f_frsize;
     watch->free = (uint64_t)status.f_bavail * status.f_frsize;
     const struct table_stats table = table_stats(server->table);
-    const uint64_t free = minus(lasting_free(server, table.flushes), table.unflushed);
+    look(server, table.flushes);
+    const uint64_t need_max = compaction_need(server, UINT64_MAX);
+    const uint64_t compacting = min_u64(compacting_size(server), need_max);
+    const uint64_t unwritten = minus_u64(table.unflushed, watch->files.flushing);
     const uint64_t base = min_u64(RESERVE_BASE, watch->total / 4);
-    const uint64_t reserve =
-        server->config.disk_reserve != DISK_RESERVE_AUTO
-            ? server->config.disk_reserve
-            : base + compaction_need(server, watch->rocks.size + table.unflushed);
-    return (struct disk_usage){.free = free,
+    const uint64_t need = compaction_need(server, watch->rocks.size + table.unflushed);
+    const bool is_auto = server->config.disk_reserve == DISK_RESERVE_AUTO;
+    const uint64_t reserve = is_auto ? base + need : server->config.disk_reserve;
+    const uint64_t margin = min_u64(base, reserve) / 2;
+    return (struct disk_usage){.free = minus_u64(watch->free + compacting, unwritten),
                                .reserve = reserve,
-                               .floor = min_u64(base, reserve) / 2,
-                               .data = watch->rocks.size};
+                               .floor = min_u64(margin + need, reserve - margin),
+                               .data = watch->rocks.size,
+                               .unflushed = table.unflushed,
+                               .compacting = compacting,
+                               .margin = margin,
+                               .compaction_max = is_auto ? need_max : 0,
+                               .is_reclaiming = watch->rocks.is_reclaiming};
 }
 
 static uint64_t size_of(void *context, struct bytes from, struct bytes to)
@@ -108,6 +131,13 @@ static bool compactions_are_behind(void *context)
     return watch->is_behind;
 }
 
+bool storage_watch_is_tight(const struct server *server)
+{
+    struct statvfs status;
+    return statvfs(server->config.data_directory, &status) == 0 && status.f_blocks > 0 &&
+           (uint64_t)status.f_bavail * status.f_frsize < compaction_need(server, UINT64_MAX);
+}
+
 void storage_watch_start(struct server *server)
 {
     server->storage = (struct storage_watch){0};
@@ -125,7 +155,11 @@ void storage_watch_reclaim(struct server *server)
 {
     struct storage_watch *watch = &server->storage;
     const struct disk_status status = node_disk_status(server->node->groups);
-    const bool needs_space = status.level != DISK_OK || status.is_over_quota;
+    const bool needs_space = status.level != DISK_OK || status.is_over_quota || status.is_blocked;
+    const bool is_tight = (status.usage.free + status.retained_bytes) / 2 < status.usage.reserve;
+    /* A peer that is short of space judges by this node's sizes whether the live data would fit. */
+    const bool stays_small =
+        needs_space || is_tight || disk_space_has_short_peer(server->node->groups);
     const bool is_eager = needs_space || status.is_idle;
     table_poll(server->table);
     const char *filter_error = rocks_take_filter_error(server->rocks);
@@ -134,18 +168,23 @@ void storage_watch_reclaim(struct server *server)
     }
     const struct table_stats table = table_stats(server->table);
     const uint64_t now_ms = clock_monotonic_ms();
-    if (is_eager && table.freed >= (needs_space ? 1 : FREED_MIN) && status.usage.free > 0 &&
-        now_ms >= watch->flush_at_ms) {
+    const uint64_t freed_min = needs_space ? 1
+                               : is_eager  ? FREED_MIN
+                                           : max_u64(FREED_MIN, watch->rocks.size / FREED_PART);
+    if ((is_eager || stays_small) && table.freed >= freed_min &&
+        status.usage.free > status.usage.compacting && now_ms >= watch->flush_at_ms) {
         watch->flush_at_ms = now_ms + FLUSH_EVERY_MS;
         (void)server->table->ops->flush(server->table, false); /* The next write fails, too. */
     }
     if (watch->total > 0) {
-        const bool is_batching = !is_eager && watch->rocks.size >= BATCHING_SIZE_MIN;
+        const bool is_batching =
+            !is_eager && !stays_small && watch->rocks.size >= BATCHING_SIZE_MIN;
         rocks_reclaim(server->rocks,
                       (struct reclaim_order){.is_eager = is_eager,
-                                             .needs_space = needs_space,
+                                             .needs_space = needs_space || is_tight,
                                              .is_batching = is_batching,
-                                             .free = minus(watch->free, table.unflushed),
+                                             .stays_small = stays_small,
+                                             .free = status.usage.free,
                                              .need = compaction_need(server, watch->rocks.size)});
     }
 }
@@ -172,6 +211,12 @@ static void print_quotas(const struct server *server, struct buf *out)
     }
 }
 
+/* The reserve of a very small disk grows with it. */
+static uint64_t needed_size(const struct storage_watch *watch, uint64_t missing)
+{
+    return missing + min_u64(missing, minus_u64(4 * RESERVE_BASE, watch->total)) * 2 / 5;
+}
+
 void storage_watch_print(const struct server *server, struct buf *out)
 {
     const struct storage_watch *watch = &server->storage;
@@ -184,6 +229,9 @@ void storage_watch_print(const struct server *server, struct buf *out)
     metrics_number(out, "quorate_disk_reserve_bytes", "gauge",
                    "With less free, this node has no room for writes that add data.",
                    (double)status.usage.reserve);
+    metrics_number(out, "quorate_disk_needed_bytes", "gauge",
+                   "Further space that this node needs to be current and above its reserve.",
+                   (double)needed_size(watch, status.needed));
     metrics_number(out, "quorate_disk_low", "gauge", "1 while it is below its reserve.",
                    status.level != DISK_OK);
     metrics_number(out, "quorate_background_disk_ratio", "gauge",

@@ -10,17 +10,20 @@ struct server;
 
 struct storage_watch {
     struct rocks_usage rocks; /* As of the last look. */
-    uint64_t look_at_ms;
+    struct rocks_files files; /* Likewise; zeroed unless the disk is tight. */
+    uint64_t look_at_us;
+    uint64_t compacted_at_us; /* The last look that found a compaction. */
+    uint64_t looked_at_free;
     uint64_t looked_at_flushes;
-    bool is_behind;     /* rocks_is_behind, as of the last time that a reshard asked. */
-    bool knows_backlog; /* That was after the last look. */
-    uint64_t total;     /* Bytes of the file system ... */
-    uint64_t free;      /* ... and what is free there. */
-    /* What was free or taken by log and data when no compaction ran. */
-    uint64_t calm_room;
+    bool is_behind;       /* rocks_is_behind, as of the last time that a reshard asked. */
+    bool knows_backlog;   /* That was after the last look. */
+    uint64_t total;       /* Bytes of the file system ... */
+    uint64_t free;        /* ... and what is free there. */
     uint64_t flush_at_ms; /* No flush for the sake of garbage before. */
 };
 
+/* Before the engine is opened: whether some compaction might not fit. */
+bool storage_watch_is_tight(const struct server *server);
 /* After the node has started. */
 void storage_watch_start(struct server *server);
 /* A few times a second. */

@@ -18,5 +18,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     peer_header_write(&w, &header);
     Q_CHECK(!w.failed && bytes_equal(bytes_of(back, sizeof back), bytes_of(data, sizeof back)));
     Q_CHECK(header.cluster_version == 0 || header.type == PEER_JOIN || back[0] > PEER_LEADERLESS);
+    struct drop_message drop;
+    drop_message_read(&r, &drop);
+    if (header.type == PEER_DROP && reader_is_done(&r)) {
+        uint8_t body[DROP_MESSAGE_SIZE];
+        w = writer_of(body, sizeof body);
+        drop_message_write(&w, &drop);
+        Q_CHECK(bytes_equal(bytes_of(body, writer_size(&w)),
+                            bytes_of(data + sizeof back, size - sizeof back)));
+    }
     return 0;
 }

@@ -163,11 +163,12 @@ static void check_space(struct doctor *doctor, int64_t node, const struct page *
     if (free < 0) {
         return; /* An earlier release. */
     }
-    if (metric(page, "quorate_disk_low") > 0) {
+    const double needed = metric(page, "quorate_disk_needed_bytes") / mib;
+    if (needed > 0 || metric(page, "quorate_disk_low") > 0) {
         find(doctor, node, "space", WRONG,
-             "%.0f MiB are free, below the reserve of %.0f MiB: shards without a majority that has "
-             "room refuse writes with NOSPACE; delete keys or enlarge the disk",
-             free, reserve);
+             "it needs %.0f MiB more (%.0f MiB are free, the reserve is %.0f MiB): shards without "
+             "a majority that has room refuse writes with NOSPACE; delete keys or enlarge the disk",
+             (needed > 0 ? needed : reserve * 9 / 8 - free) + 0.51, free, reserve);
     } else {
         find(doctor, node, "space", free < 2 * reserve ? WORTH_KNOWING : FINE,
              "%.0f MiB are free, of which %.0f MiB are the reserve", free, reserve);

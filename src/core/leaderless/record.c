@@ -145,3 +145,8 @@ bool leaderless_record_merges(struct bytes in)
     struct reader r = reader_of(in);
     return (read_u8(&r) & FLAG_MERGED) != 0;
 }
+
+bool leaderless_record_is_tombstone(struct bytes in)
+{
+    return (in.data[0] & FLAG_TOMBSTONE) != 0;
+}

@@ -49,9 +49,10 @@ struct bytes leaderless_record_head(const struct leaderless_record *record);
 /* Whether a replica with the vector `known` has already applied the record. */
 bool leaderless_record_is_covered(const struct leaderless_record *record,
                                   const struct vector *known);
-/* Only the dot, the key, and whether the value merges, of a record that was decoded before. */
+/* Single fields of a record that was decoded before. */
 struct dot leaderless_record_dot(struct bytes in);
 struct bytes leaderless_record_key(struct bytes in);
 bool leaderless_record_merges(struct bytes in);
+bool leaderless_record_is_tombstone(struct bytes in);
 
 #endif

@@ -12,7 +12,7 @@
 #include "node/leaderless/merging.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/rounds/rounds.h"
-#include "node/raft/disk_space.h"
+#include "node/raft/disk_intake.h"
 
 /* The CONFIRMs that may wait for their writes. A coordinator repeats one that is dropped. */
 #define HELD_MAX 4096
@@ -141,6 +141,18 @@ static bool join_pending_repair(struct leaderless_replica *replica,
 bool leaderless_replica_repair(struct leaderless_replica *replica,
                                struct bytes record,
                                const struct leaderless_return *answer_to)
+{
+    const bool is_awaited = answer_to != NULL && !stranded_owns_request(answer_to->request);
+    const enum intake_kind kind = leaderless_record_is_tombstone(record) ? INTAKE_FREEING
+                                  : is_awaited                           ? INTAKE_AWAITED
+                                                                         : INTAKE_BACKLOG;
+    return disk_intake_takes(replica->shards->groups, replica->group, kind, record.size) &&
+           leaderless_log_repair(replica, record, answer_to);
+}
+
+bool leaderless_log_repair(struct leaderless_replica *replica,
+                           struct bytes record,
+                           const struct leaderless_return *answer_to)
 {
     struct leaderless_shards *shards = replica->shards;
     const hlc_time time = leaderless_record_dot(record).hlc;
@@ -281,10 +293,6 @@ void leaderless_asked_to_confirm(struct leaderless_replica *replica,
         const struct leaderless_return answer_to = {from, question->request, 0};
         if (!is_up_to_date(replica, question)) {
             return; /* It will have the new map soon, and ask again. */
-        }
-        if (stranded_owns_request(question->request) &&
-            disk_space_declines(replica->shards->groups, replica->group)) {
-            return; /* Stranded writes wait for space, as streams do. */
         }
         (void)leaderless_replica_repair(replica, question->record, &answer_to);
     } else {

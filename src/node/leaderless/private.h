@@ -65,6 +65,7 @@ struct leaderless_shards {
     uint64_t apply_at_ms; /* When to try a stalled engine again; UINT64_MAX = it is not stalled. */
     uint64_t fill_at_ms;  /* A successor here can go on. */
     size_t own_pages;     /* Read for successors here, in this turn. */
+    size_t stretch_max;   /* See leaderless_set_stretch_max; 0 = not set. */
     size_t page_keys_max; /* See page_set_keys_max; 0 = not set. */
     uint64_t report_at_ms;
     uint64_t flushed_at_ms;
@@ -119,5 +120,11 @@ static inline struct leaderless_entry *leaderless_entry_at(const struct leaderle
     Q_CHECK(index >= replica->first && index <= replica->last);
     return &replica->entries[index & (replica->capacity - 1)];
 }
+
+/* answers.c */
+/* As leaderless_replica_repair, for a caller that has checked the disk's space itself. */
+bool leaderless_log_repair(struct leaderless_replica *replica,
+                           struct bytes record,
+                           const struct leaderless_return *answer_to);
 
 #endif

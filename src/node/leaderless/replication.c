@@ -17,7 +17,7 @@
 #include "node/links/peers.h"
 #include "node/links/pieces.h"
 #include "node/links/resend.h"
-#include "node/raft/disk_space.h"
+#include "node/raft/disk_intake.h"
 #include "node/raft/groups.h"
 #include "node/router/requests.h"
 
@@ -32,6 +32,16 @@
 #define ASK_STABLE_MS 200
 /* Deletions forgotten at a time and replica. */
 #define PURGE_MAX 1000
+
+void leaderless_set_stretch_max(struct leaderless_shards *shards, size_t size)
+{
+    shards->stretch_max = size;
+}
+
+static size_t stretch_max(const struct leaderless_replica *replica)
+{
+    return replica->shards->stretch_max > 0 ? replica->shards->stretch_max : STRETCH_SIZE;
+}
 
 static const struct pieces_path PIECES_PATH = {.is_leaderless = true};
 
@@ -253,8 +263,8 @@ void leaderless_replica_push(struct leaderless_replica *replica, size_t place)
     struct stretch stretch;
     enum stream_found found = STREAM_NOTHING;
     while (peer != NULL && peer->connected &&
-           (found = leaderless_push(&replica->core, place, replica->ctx->now_ms, STRETCH_SIZE,
-                                    &stretch)) == STREAM_STRETCH) {
+           (found = leaderless_push(&replica->core, place, replica->ctx->now_ms,
+                                    stretch_max(replica), &stretch)) == STREAM_STRETCH) {
         send_stretch(replica, to, &stretch);
     }
     if (found == STREAM_GONE) {
@@ -441,6 +451,20 @@ static bool is_held_back(const struct leaderless_shards *shards, node_id from)
     return peer != NULL && shards->ctx->now_ms < peer->leaderless->resumes_at_ms;
 }
 
+static bool has_space_for(struct leaderless_replica *replica,
+                          const struct origin_operation *operations,
+                          size_t count)
+{
+    uint64_t size = 0;
+    bool frees = true;
+    for (size_t i = 0; i < count; i++) {
+        size += operations[i].payload.size;
+        frees = frees && leaderless_record_is_tombstone(operations[i].payload);
+    }
+    return disk_intake_takes(replica->shards->groups, replica->group,
+                             frees ? INTAKE_FREEING : INTAKE_BACKLOG, size);
+}
+
 static void take_stretch(struct leaderless_replica *replica,
                          node_id from,
                          const struct leaderless_message *message,
@@ -452,7 +476,7 @@ static void take_stretch(struct leaderless_replica *replica,
         .node = message->asks && from == stretch->origin ? from : NODE_NONE};
     const bool has_no_room =
         stretch->count > 0 &&
-        (log_is_behind(shards->ctx) || disk_space_declines(shards->groups, replica->group) ||
+        (log_is_behind(shards->ctx) || !has_space_for(replica, operations, stretch->count) ||
          (leaderless_shards_are_stalled(shards) && log_is_over_memory(shards->ctx)));
     /* A new replica first gets what there is: streams do not say what was deleted before. */
     if (!leaderless_has_state(replica) || knows(replica, stretch) || has_no_room ||
@@ -515,7 +539,7 @@ static void relay(struct leaderless_replica *replica, node_id to, const struct v
             continue;
         }
         const enum stream_found found = leaderless_relay(
-            &replica->core, origin, vector_time(its, origin), STRETCH_SIZE, &stretch);
+            &replica->core, origin, vector_time(its, origin), stretch_max(replica), &stretch);
         const size_t size = found == STREAM_STRETCH ? stretch_size(replica, &stretch) : 0;
         if (size > 0 && !resend_admit(replica->shards->links, to, relayed_at_ms, size)) {
             is_held = true;

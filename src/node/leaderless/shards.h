@@ -114,6 +114,8 @@ void leaderless_shards_peer_added(struct peer *peer);
 void leaderless_shards_peer_freed(struct peer *peer);
 /* The peer's writes are not taken before then (node_options.resume_delay_ms). */
 void leaderless_ignore_peer_until(struct peer *peer, uint64_t at_ms);
+/* For tests with tiny disks: lowers the size of a stream's messages. */
+void leaderless_set_stretch_max(struct leaderless_shards *shards, size_t size);
 size_t leaderless_shards_count(const struct leaderless_shards *shards);
 /* Starts one, with what the log has of it. Takes the payloads. */
 int leaderless_replica_start(struct leaderless_shards *shards,

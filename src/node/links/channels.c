@@ -34,7 +34,8 @@ enum channel channel_of_type(enum peer_message_type type)
                              type == PEER_RESUME || type == PEER_RESUME_ANSWER ||
                              type == PEER_TERMS;
     const bool is_metadata = type == PEER_MAP_ASK || type == PEER_MAP || type == PEER_LEADERS ||
-                             type == PEER_SPACE || type == PEER_HEALTH || type == PEER_DISK_TIME;
+                             type == PEER_SPACE || type == PEER_HEALTH || type == PEER_DISK_TIME ||
+                             type == PEER_DROP;
     const bool is_progress =
         type == PEER_SNAPSHOT_REPLY || type == PEER_SNAPSHOT_NOTICE || type == PEER_SNAPSHOT_ACK;
     return is_liveness || is_metadata || is_progress ? CHANNEL_CONTROL : CHANNEL_DATA;

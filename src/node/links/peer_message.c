@@ -37,7 +37,8 @@ static bool is_known(uint8_t type)
            type == PEER_BROADCAST_ACK || type == PEER_SPACE || type == PEER_BUSY ||
            type == PEER_CLAIM || type == PEER_PROBE || type == PEER_PROBE_ANSWER ||
            type == PEER_FORWARD_ORDERED || type == PEER_LEADERS || type == PEER_ECHO ||
-           type == PEER_DISK_TIME || type == PEER_MEMORY || type == PEER_SET_ASIDE;
+           type == PEER_DISK_TIME || type == PEER_MEMORY || type == PEER_SET_ASIDE ||
+           type == PEER_DROP;
 }
 
 void peer_header_read(struct reader *r, struct peer_header *out_header)
@@ -194,6 +195,24 @@ void checksum_verdict_read(struct reader *r, struct checksum_verdict *out_verdic
     }
     out_verdict->status = (enum checksum_status)status;
     out_verdict->hash = read_u64(r);
+}
+
+void drop_message_write(struct writer *w, const struct drop_message *message)
+{
+    write_u32(w, message->group);
+    write_u64(w, message->term);
+    write_u64(w, message->incarnation);
+    write_u64(w, message->asked_at_ms);
+    write_u64(w, message->index);
+}
+
+void drop_message_read(struct reader *r, struct drop_message *out_message)
+{
+    out_message->group = read_u32(r);
+    out_message->term = read_u64(r);
+    out_message->incarnation = read_u64(r);
+    out_message->asked_at_ms = read_u64(r);
+    out_message->index = read_u64(r);
 }
 
 void rebuild_request_write(struct writer *w, const struct rebuild_request *request)

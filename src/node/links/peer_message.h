@@ -80,6 +80,7 @@ enum peer_message_type {
     PEER_BROADCAST = 63, /* node/links/broadcast.h */
     PEER_BROADCAST_ACK = 64,
     PEER_SPACE = 68,     /* node/raft/disk_space.h */
+    PEER_DROP = 104,     /* struct drop_message */
     PEER_MEMORY = 96,    /* node/raft/memory_limits.h */
     PEER_BUSY = 69,      /* node/raft/busy.h */
     PEER_CLAIM = 75,     /* core/cluster/boot/claim.h */
@@ -216,6 +217,20 @@ struct rebuild_request {
 #define REBUILD_REQUEST_SIZE 20
 void rebuild_request_write(struct writer *w, const struct rebuild_request *request);
 void rebuild_request_read(struct reader *r, struct rebuild_request *out_request);
+
+/* A replica without disk space asks its leader whether it may drop its copy, and the leader grants
+ * that (node/control/lifecycle/replica_drop.h). A grant repeats the request, with an index. */
+struct drop_message {
+    group_id group;
+    raft_term term;
+    uint64_t incarnation; /* Of the replica's node, ... */
+    uint64_t asked_at_ms; /* ... and its monotonic time. */
+    raft_index index;     /* 0 in a request. The replica is not promoted without this entry. */
+};
+
+#define DROP_MESSAGE_SIZE 36
+void drop_message_write(struct writer *w, const struct drop_message *message);
+void drop_message_read(struct reader *r, struct drop_message *out_message);
 
 #define CHECKSUM_REPORT_SIZE  28
 #define CHECKSUM_VERDICT_SIZE 29

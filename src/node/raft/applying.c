@@ -1,9 +1,11 @@
 /* Applies committed entries to a replica's state machine, in batches of bounded time and size. */
 #include "base/mark.h"
+#include "base/min_max.h"
 #include "db/machine/long_entry.h"
 #include "db/machine/prefetch.h"
 #include "node/context/context.h"
 #include "node/raft/busy.h"
+#include "node/raft/disk_intake.h"
 #include "node/raft/disk_space.h"
 #include "node/raft/groups.h"
 #include "node/raft/private.h"
@@ -31,6 +33,7 @@ static uint64_t batch_max(const struct groups *groups, uint64_t usual)
 static bool finish_batch(struct replica *replica, raft_index last, uint64_t began_us)
 {
     struct groups *groups = replica->groups;
+    const uint64_t size = replica->machine.overlay.bytes;
     const int err = machine_commit(&replica->machine);
     if (err != Q_OK) {
         node_fail_storage(groups->ctx, err, "writing applied entries to db/ failed");
@@ -38,6 +41,7 @@ static bool finish_batch(struct replica *replica, raft_index last, uint64_t bega
     }
     apply_timer_end(&groups->ctx->apply_timer, began_us);
     raft_applied(&replica->raft, last);
+    disk_space_charge(groups, size);
     groups->events.batch_committed(groups->events.owner, replica);
     if (groups->replies.capacity > batch_max(groups, APPLY_REPLIES_MAX)) {
         buf_deinit(&groups->replies); /* Too much to keep for what hardly ever happens. */
@@ -151,6 +155,8 @@ static bool apply_entries(struct replica *replica, raft_index first, raft_index 
     const uint64_t until_ms =
         groups->ctx->env->monotonic_ms(groups->ctx->env->context) + APPLY_MS_MAX;
     uint64_t began_us = apply_timer_begin(&groups->ctx->apply_timer);
+    const uint64_t writes_max =
+        min_u64(batch_max(groups, APPLY_WRITES_MAX), disk_space_step(groups));
     recent_messages_follow_state(replica);
     struct placed_key keys[PREFETCH_REQUESTS_MAX];
     for (raft_index i = first; i <= last; i++) {
@@ -188,7 +194,7 @@ static bool apply_entries(struct replica *replica, raft_index first, raft_index 
             replica->machine.notifications = groups->change_memory.notifications;
         }
         const bool is_full = groups->replies.capacity > batch_max(groups, APPLY_REPLIES_MAX) ||
-                             replica->machine.overlay.bytes > batch_max(groups, APPLY_WRITES_MAX);
+                             replica->machine.overlay.bytes > writes_max;
         const bool is_checksum = checksum_is_entry(&entry);
         last = i < last && groups->ctx->env->monotonic_ms(groups->ctx->env->context) > until_ms
                    ? i
@@ -203,7 +209,7 @@ static bool apply_entries(struct replica *replica, raft_index first, raft_index 
             checksum_written(replica, i);
         }
         if (ends_batch && i < last) {
-            last = disk_is_stalled(groups) ? i : last;
+            last = disk_is_stalled(groups) ? i : disk_intake_applicable(replica, i + 1, last);
             began_us = apply_timer_begin(&groups->ctx->apply_timer);
         }
     }
@@ -231,7 +237,8 @@ void replica_apply(struct replica *replica, raft_index first, raft_index last)
     if (snapshot_is_installing(replica) || replica->fence.is_up) {
         return; /* The snapshot holds these entries' effects; raft_restore moves past them. */
     }
-    replica->is_stalled = disk_is_stalled(groups) ||
+    last = disk_intake_applicable(replica, first, last);
+    replica->is_stalled = last < first || disk_is_stalled(groups) ||
                           (groups->ctx->log_awaits_flush && replica->group != CLUSTER_GROUP_ROOT);
     if (replica->is_stalled) {
         return; /* The loop must not wait for the flush: heartbeats would. */

@@ -3,8 +3,11 @@
 #include "base/inline.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
+#include "db/transaction.h"
 #include "node/context/context.h"
 #include "node/links/peers.h"
+#include "node/raft/disk_intake.h"
+#include "node/raft/disk_private.h"
 #include "node/raft/groups.h"
 #include "node/raft/liveness.h"
 #include "node/raft/private.h"
@@ -17,32 +20,19 @@
 #define REPORT_MS 500
 /* Shards without a quota are measured, and reported, only in every so many reports. */
 #define SIZES_EVERY 10
+/* The same for the sizes that a peer is sent because it is short of space. */
+#define LIVE_SIZES_EVERY 2
 /* A report counts for so long, and a replica that is silent for so long does not. */
 #define REPORT_VALID_MS 5000
 /* That space is back is said so many times; after that the last warning expires. */
 #define ALL_CLEAR_REPEATS 3
-/* A level is left when this part of its threshold is free beyond it. */
-#define HYSTERESIS_PART 8
+/* A stored byte can cost three: in the log, in the engine, and in the space for compactions. So the
+ * disk is measured again after this part of the space above the reserve, or of the margin. */
+#define STEP_PART 16
+/* Of a replica's unapplied entries, so many are added up, and stand for the rest. */
+#define PENDING_SAMPLES 256
 /* A log is large from this part of the data on: a snapshot then costs little more than it. */
 #define LOG_PART 4
-
-struct disk_space {
-    struct disk_probe probe;
-    struct disk_status status;
-    uint64_t measure_at_ms;
-    uint64_t report_at_ms;
-    uint32_t reports_left;
-    uint32_t report_count;
-    uint64_t short_until_ms; /* Until then some peer may be short of space. */
-    uint64_t calm_since_ms;  /* Little was logged since then, ... */
-    wal_ticket calm_from;    /* ... when the log had come so far. */
-    struct {
-        keyspace_id id;
-        uint64_t size;
-    } sizes[CLUSTER_KEYSPACES_MAX];
-    size_t size_count;
-    bool has_new_sizes;
-};
 
 static bool is_watched(const struct groups *groups)
 {
@@ -53,12 +43,12 @@ static bool is_watched(const struct groups *groups)
 
 static bool is_below(uint64_t free, uint64_t threshold, bool was_below)
 {
-    return free < threshold + (was_below ? threshold / HYSTERESIS_PART : 0);
+    return free < (was_below ? disk_with_hysteresis(threshold) : threshold);
 }
 
 static void log_level(const struct disk_status *status)
 {
-    const unsigned long long free = status->usage.free;
+    const unsigned long long free = status->room;
     const unsigned long long reserve = status->usage.reserve;
     if (status->level == DISK_OK) {
         log_event(LOG_INFO, "disk_space_ok", "free_bytes=%llu reserve_bytes=%llu", free, reserve);
@@ -69,7 +59,40 @@ static void log_level(const struct disk_status *status)
               status->level == DISK_EXHAUSTED, "delete keys, or give this node more space");
 }
 
-static void measure(struct groups *groups)
+/* About the size of the entries after `index`. */
+static uint64_t size_after(const struct raft_log *log, raft_index index)
+{
+    index = max_u64(index, log->start_index);
+    const uint64_t stride = minus_u64(log->last_index, index) / PENDING_SAMPLES + 1;
+    uint64_t size = 0;
+    for (index++; index <= log->last_index; index += stride) {
+        size += stride * raft_entry_size(raft_log_at(log, index));
+    }
+    return min_u64(size, log->bytes);
+}
+
+/* Takes the writes into account that are accepted, but not yet in the log or not yet applied. */
+static void find_room(const struct groups *groups, struct disk_status *status)
+{
+    const struct disk_usage *usage = &status->usage;
+    const uint64_t unsynced = wal_appended(groups->ctx->wal) - wal_durable(groups->ctx->wal);
+    const uint64_t most = groups->log_bytes + unsynced + UNCOMMITTED_BYTES_MAX;
+    uint64_t unlogged = 0;
+    uint64_t unapplied = 0;
+    if (usage->margin > 0 && usage->free < usage->reserve + 3 * most) {
+        for (size_t i = 0; i < groups->replica_count; i++) {
+            const struct raft *raft = &groups->replicas[i]->raft;
+            unlogged += size_after(&raft->log, raft->saving_index);
+            unapplied += size_after(&raft->log, raft->applied_index);
+        }
+        unlogged += unsynced;
+        unapplied = max_u64(unapplied, unlogged); /* Leaderless writes are applied when synced. */
+    }
+    status->room = minus_u64(usage->free, unlogged + disk_cost_of(usage, unapplied));
+    status->writable = minus_u64(usage->free, usage->compacting + unlogged + unapplied);
+}
+
+Q_NOINLINE static void measure(struct groups *groups)
 {
     struct disk_space *space = groups->disk_space;
     struct disk_status *status = &space->status;
@@ -79,9 +102,13 @@ static void measure(struct groups *groups)
     status->usage = usage;
     status->retained_bytes = wal_stats(groups->ctx->wal).retained_bytes;
     status->is_measured = true;
-    status->level = is_below(usage.free, usage.floor, before == DISK_EXHAUSTED) ? DISK_EXHAUSTED
-                    : is_below(usage.free, usage.reserve, before != DISK_OK)    ? DISK_LOW
-                                                                                : DISK_OK;
+    find_room(groups, status);
+    const uint64_t spare = max_u64(minus_u64(status->room, usage.reserve), usage.margin);
+    space->step = usage.margin > 0 ? spare / STEP_PART : UINT64_MAX;
+    space->charged = 0;
+    status->level = is_below(status->room, usage.floor, before == DISK_EXHAUSTED) ? DISK_EXHAUSTED
+                    : is_below(status->room, usage.reserve, before != DISK_OK)    ? DISK_LOW
+                                                                                  : DISK_OK;
     if (status->level != before) {
         log_level(status);
         space->report_at_ms = groups->ctx->now_ms;
@@ -157,6 +184,26 @@ static void measure_keyspaces(struct groups *groups)
 
 /* ---- reports ---- */
 
+/* A peer that is short of space learns the size that its replicas would have if they were current.
+ */
+static void append_live_sizes(const struct groups *groups, node_id to, struct buf *out)
+{
+    const struct cluster_map *map = groups->ctx->view.map;
+    for (size_t i = 0; i < map->shard_count; i++) {
+        const struct cluster_shard *shard = &map->shards[i];
+        const struct route *route = groups_route(groups, shard->group);
+        if (route == NULL || !cluster_members_have(&shard->replicas, groups->ctx->self) ||
+            !cluster_members_have(&shard->target, to)) {
+            continue;
+        }
+        if (route->replica != NULL ? route->replica->raft.role == RAFT_LEADER
+                                   : route->leaderless != NULL && !route->space.is_blocked) {
+            buf_append_uint(out, shard->group, 4);
+            buf_append_uint(out, measure_shard(groups, shard->group), 8);
+        }
+    }
+}
+
 /* The sizes of shards that are here and not with that peer. */
 static void append_sizes(const struct groups *groups, node_id to, struct buf *out)
 {
@@ -184,6 +231,10 @@ static void report(struct groups *groups)
         const node_id to = links_peer_at(groups->links, i)->id;
         buf_clear(&groups->ctx->scratch);
         append_sizes(groups, to, &groups->ctx->scratch);
+        if (node_disk_level(groups, to) != DISK_OK && space->probe.size_of != NULL &&
+            space->report_count % LIVE_SIZES_EVERY == 0) {
+            append_live_sizes(groups, to, &groups->ctx->scratch);
+        }
         const bool is_due = has_news || buf_size(&groups->ctx->scratch) > 0;
         struct buf *out = is_due ? links_send_begin(groups->links, to, PEER_SPACE) : NULL;
         if (out != NULL) {
@@ -211,6 +262,8 @@ void disk_space_receive(struct groups *groups, node_id from, struct reader *r)
         const uint64_t size = read_u64(r);
         if (route != NULL) {
             route->stored_size = size;
+            route->space.live_size = size;
+            route->space.live_until_ms = peer->raft->disk_level_until_ms;
         }
     }
 }
@@ -218,23 +271,38 @@ void disk_space_receive(struct groups *groups, node_id from, struct reader *r)
 /* ---- who has room ---- */
 
 struct census {
-    size_t with_room;  /* Replicas that are heard and above their reserve. */
-    node_id short_one; /* One that is not; NODE_NONE = none. */
+    size_t with_room;     /* Replicas that are heard and above their reserve. */
+    node_id short_one;    /* One that is not; NODE_NONE = none. */
+    size_t others_taking; /* Peers that are heard and above their floor. */
     bool has_majority;
 };
 
-Q_NOINLINE static struct census take_census(const struct groups *groups,
-                                            const struct cluster_members *replicas)
+/* A replica that is being refilled has room, but its leader cannot commit with it. */
+static bool is_refilled(const struct replica *replica, node_id id)
 {
+    const bool leads = replica != NULL && replica->raft.role == RAFT_LEADER;
+    const struct raft_progress *progress = leads ? raft_progress_of(&replica->raft, id) : NULL;
+    return progress != NULL && (progress->state == RAFT_SNAPSHOT ||
+                                !raft_configuration_has_voter(&replica->raft.configuration, id));
+}
+
+Q_NOINLINE static struct census take_census(const struct groups *groups,
+                                            const struct cluster_shard *shard)
+{
+    const struct cluster_members *replicas = &shard->replicas;
+    const struct replica *replica = groups_replica(groups, shard->group);
     struct census census = {.short_one = NODE_NONE};
     for (size_t i = 0; i < replicas->count; i++) {
         const node_id id = replicas->nodes[i];
         const struct peer *peer = links_peer(groups->links, id);
-        if (node_disk_level(groups, id) != DISK_OK) {
+        const enum disk_level level = node_disk_level(groups, id);
+        const bool helps = peer != NULL && peer->connected &&
+                           links_silent_ms(groups->links, id) < REPORT_VALID_MS &&
+                           !is_refilled(replica, id);
+        census.others_taking += helps && level != DISK_EXHAUSTED;
+        if (level != DISK_OK) {
             census.short_one = id;
-        } else if (id == groups->ctx->self ||
-                   (peer != NULL && peer->connected &&
-                    links_silent_ms(groups->links, id) < REPORT_VALID_MS)) {
+        } else if (id == groups->ctx->self || helps) {
             census.with_room++;
         }
     }
@@ -251,7 +319,7 @@ static void hand_over(struct replica *replica)
         return;
     }
     const struct cluster_shard *shard = cluster_map_shard(groups->ctx->view.map, replica->group);
-    if (shard == NULL || !take_census(groups, &shard->replicas).has_majority) {
+    if (shard == NULL || !take_census(groups, shard).has_majority) {
         return;
     }
     for (size_t i = 0; i < shard->replicas.count; i++) {
@@ -291,6 +359,11 @@ enum disk_level node_disk_level(const struct groups *groups, node_id id)
     return is_known ? (enum disk_level)peer->raft->disk_level : DISK_OK;
 }
 
+bool disk_space_has_short_peer(const struct groups *groups)
+{
+    return groups->ctx->now_ms < groups->disk_space->short_until_ms;
+}
+
 uint64_t node_keyspace_size(const struct groups *groups, keyspace_id id)
 {
     const struct disk_space *space = groups->disk_space;
@@ -305,6 +378,7 @@ uint64_t node_keyspace_size(const struct groups *groups, keyspace_id id)
 void disk_space_init(struct groups *groups)
 {
     groups->disk_space = heap_alloc(sizeof *groups->disk_space);
+    groups->disk_space->step = UINT64_MAX;
 }
 
 void disk_space_deinit(struct groups *groups)
@@ -328,6 +402,8 @@ void disk_space_tick(struct groups *groups)
     if (space->probe.size_of != NULL) {
         measure_keyspaces(groups);
     }
+    disk_intake_review(groups, min_u64(groups->ctx->now_ms - space->reported_at_ms, REPORT_MS));
+    space->reported_at_ms = groups->ctx->now_ms;
     report(groups);
     space->report_count++;
     for (size_t i = 0; i < groups_replica_count(groups) && space->status.level != DISK_OK; i++) {
@@ -342,10 +418,14 @@ uint64_t disk_space_deadline(const struct groups *groups)
 
 bool disk_space_is_short(const struct groups *groups,
                          group_id group,
+                         uint64_t size,
                          char out_why[DISK_REFUSAL_SIZE])
 {
     const struct disk_space *space = groups->disk_space;
-    if (space->status.level == DISK_OK && !space->status.is_over_quota &&
+    const uint64_t margin = space->status.usage.margin;
+    /* The write goes to the log and to the engine. */
+    const bool is_too_large = margin > 0 && space->status.writable < 2 * size + margin / 2;
+    if (space->status.level == DISK_OK && !space->status.is_over_quota && !is_too_large &&
         groups->ctx->now_ms >= space->short_until_ms) {
         return false;
     }
@@ -353,8 +433,8 @@ bool disk_space_is_short(const struct groups *groups,
     if (shard == NULL || group == CLUSTER_GROUP_ROOT) {
         return false;
     }
-    const struct census census = take_census(groups, &shard->replicas);
-    const bool is_exhausted = space->status.level == DISK_EXHAUSTED;
+    const struct census census = take_census(groups, shard);
+    const bool is_exhausted = space->status.level == DISK_EXHAUSTED || is_too_large;
     if (is_exhausted || (census.short_one != NODE_NONE && !census.has_majority)) {
         (void)snprintf(out_why, DISK_REFUSAL_SIZE,
                        "the disk of node %u is nearly full; nothing was done. Reads and deletes "
@@ -379,20 +459,53 @@ void disk_space_count_refusal(struct groups *groups)
     groups->disk_space->status.refusals++;
 }
 
-bool disk_space_declines(const struct groups *groups, group_id group)
+static bool adds_no_data(void *unused, const struct request *command)
 {
-    if (groups->disk_space->status.level != DISK_EXHAUSTED || group == CLUSTER_GROUP_ROOT) {
+    (void)unused;
+    const bool is_deletion = command->op == OP_REPLACE && command->arg_count < 3;
+    return is_deletion || !op_adds_data(command->op);
+}
+
+bool disk_request_adds_data(const struct request *request, struct bytes *spare, size_t spare_count)
+{
+    return !request_all_commands(request, spare, spare_count, adds_no_data, NULL);
+}
+
+void disk_space_charge(struct groups *groups, uint64_t size)
+{
+    struct disk_space *space = groups->disk_space;
+    if (space->charged + size > space->step) {
+        measure(groups);
+    }
+    space->charged += size;
+}
+
+uint64_t disk_space_step(const struct groups *groups)
+{
+    return groups->disk_space->step;
+}
+
+bool disk_space_defers_to_others(const struct groups *groups, group_id group)
+{
+    if (groups->disk_space->status.level != DISK_EXHAUSTED) {
         return false;
     }
     const struct cluster_shard *shard = cluster_map_shard(groups->ctx->view.map, group);
-    return shard != NULL && take_census(groups, &shard->replicas).has_majority;
+    return shard != NULL && take_census(groups, shard).has_majority;
+}
+
+bool disk_space_is_needed(const struct groups *groups, group_id group)
+{
+    const struct cluster_shard *shard = cluster_map_shard(groups->ctx->view.map, group);
+    return shard == NULL || 2 * take_census(groups, shard).others_taking <= shard->replicas.count;
 }
 
 bool disk_space_fits(const struct groups *groups, uint64_t size)
 {
     const struct disk_status *status = &groups->disk_space->status;
     const struct disk_usage *usage = &status->usage;
-    return usage->reserve == 0 || usage->free + status->retained_bytes >= usage->floor + size;
+    const uint64_t kept = usage->margin > 0 ? usage->margin : usage->floor;
+    return usage->reserve == 0 || status->writable + status->retained_bytes >= kept + size;
 }
 
 uint64_t disk_space_log_target(const struct groups *groups)
@@ -401,8 +514,8 @@ uint64_t disk_space_log_target(const struct groups *groups)
     const struct disk_usage *usage = &space->status.usage;
     const uint64_t size = is_watched(groups) ? wal_stats(groups->ctx->wal).disk_bytes : 0;
     const uint64_t spare = usage->free > usage->reserve ? usage->free - usage->reserve : 0;
-    const bool is_in_the_way =
-        size > spare || (space->status.is_idle && size > usage->data / LOG_PART);
+    const bool is_in_the_way = size > spare || space->status.is_blocked ||
+                               (space->status.is_idle && size > usage->data / LOG_PART);
     return size > space->probe.log_shrink_min && is_in_the_way ? space->probe.log_shrink_min : 0;
 }
 

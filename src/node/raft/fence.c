@@ -109,8 +109,7 @@ void fence_lift(struct replica *replica)
 
 /* ---- asking ---- */
 
-/* False when there is nobody to ask now. */
-static bool ask(struct replica *replica)
+bool fence_ask_for_snapshot(struct replica *replica)
 {
     struct groups *groups = replica->groups;
     const node_id leader = replica->raft.leader;
@@ -136,7 +135,7 @@ void fence_turn(struct groups *groups)
     for (struct list *link = groups->fenced.next; link != &groups->fenced; link = link->next) {
         struct replica *replica = LIST_ITEM(link, struct replica, fence.link);
         if (replica->resume.is_done && groups->ctx->now_ms >= replica->fence.ask_at_ms) {
-            const bool has_asked = ask(replica);
+            const bool has_asked = fence_ask_for_snapshot(replica);
             replica->fence.ask_at_ms =
                 groups->ctx->now_ms +
                 (has_asked ? ASK_EVERY_MS : groups->ctx->options.heartbeat_ms);

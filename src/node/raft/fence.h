@@ -42,6 +42,8 @@ void fence_recover(struct replica *replica, raft_index at);
 void fence_lift(struct replica *replica);
 /* A crash now would leave the fence up: the state may be taken away. */
 bool fence_is_durable(const struct replica *replica);
+/* Asks the leader for a snapshot, also without a fence. False when there is nobody to ask now. */
+bool fence_ask_for_snapshot(struct replica *replica);
 /* Asks leaders for new states. */
 void fence_turn(struct groups *groups);
 uint64_t fence_deadline(const struct groups *groups);

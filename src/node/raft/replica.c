@@ -9,7 +9,7 @@
 #include "node/context/context.h"
 #include "node/context/log_memory.h"
 #include "node/links/peers.h"
-#include "node/raft/disk_space.h"
+#include "node/raft/disk_intake.h"
 #include "node/raft/groups.h"
 #include "node/raft/log_sender.h"
 #include "node/raft/private.h"
@@ -285,8 +285,12 @@ static bool receive_in(struct replica *replica,
         resume_driver_note(replica, from, &message);
     }
     if (wanted && message.entry_count > 0 &&
-        (log_is_behind(groups->ctx) || (is_applying_backlog(replica) && log_is_full(groups->ctx)) ||
-         disk_space_declines(groups, replica->group))) {
+        (log_is_behind(groups->ctx) ||
+         (is_applying_backlog(replica) && log_is_full(groups->ctx)))) {
+        return true;
+    }
+    if (wanted && message.kind == RAFT_MSG_APPEND &&
+        !disk_intake_takes_append(replica, &message, entries)) {
         return true;
     }
     if (!wanted || !replica->resume.is_done ||

@@ -113,6 +113,18 @@ struct replica {
     struct resharding_job *resharding; /* While it leads and has keys to hand over. */
 };
 
+/* A local replica's lack of disk space (disk_intake.h). It outlives a replica that is dropped. */
+struct replica_space {
+    bool is_blocked;         /* It has declined data, and still has no room ... */
+    uint64_t wanted_size;    /* ... for so many bytes. */
+    uint64_t declined_at_ms; /* When its next entry was first declined; 0 = it was not. */
+    uint64_t live_size; /* Of a current replica, by a report that counts until `live_until_ms`. */
+    uint64_t live_until_ms;
+    uint64_t free_at_ms; /* No attempt to free its outdated data begins before. */
+    bool asks_to_drop;
+    bool awaits_snapshot; /* It was dropped, and is still empty. */
+};
+
 /* What the node knows of a group of the cluster, whether it has a replica of it or not. */
 struct route {
     group_id group;
@@ -123,8 +135,9 @@ struct route {
     node_id hint;                          /* The leader as reported by another node; a fallback. */
     node_id announced;                     /* The leader by the newest notice (leader_notices.h). */
     raft_term announced_term;
-    uint64_t requests;           /* Requests submitted on this node, for metrics. */
-    uint64_t stored_size;        /* Of one replica, if its keyspace has a quota (disk_space.h). */
+    uint64_t requests;    /* Requests submitted on this node, for metrics. */
+    uint64_t stored_size; /* Of one replica, if its keyspace has a quota (disk_space.h). */
+    struct replica_space space;
     struct router_shard *router; /* The router's state of the group, which the router owns. */
 };
 

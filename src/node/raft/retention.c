@@ -78,9 +78,10 @@ static uint64_t find_room(const struct groups *groups)
         return UINT64_MAX;
     }
     const uint64_t available = disk.usage.free + disk.retained_bytes;
-    const uint64_t untouched = disk.usage.reserve + disk.usage.reserve / 4 +
-                               MARGIN_SEGMENTS * wal_segment_size(groups->ctx->wal);
-    return available > untouched ? available - untouched : 0;
+    const uint64_t untouched =
+        disk.usage.reserve +
+        max_u64(disk.usage.reserve / 8, MARGIN_SEGMENTS * wal_segment_size(groups->ctx->wal));
+    return disk.level == DISK_OK ? minus_u64(available, untouched) : 0;
 }
 
 void retention_limit_update(struct retention_limit *limit,
@@ -126,14 +127,16 @@ void retention_enforce(struct groups *groups, struct retention_limit *limit)
     }
     const uint64_t room = find_room(groups);
     const uint64_t least = ctx->options.log_retain_min;
-    uint64_t size_max =
-        least > 0 ? min_u64(max_u64(least, node_disk_status(groups).usage.data), room / 2) : 0;
+    const struct disk_status disk = node_disk_status(groups);
+    const uint64_t share =
+        disk.is_measured ? min_u64(room, (disk.usage.free + disk.retained_bytes) / 2) : room;
+    uint64_t size_max = least > 0 ? min_u64(max_u64(least, disk.usage.data), share) : 0;
     for (size_t i = 0; i < groups->replica_count; i++) {
         retention_update(groups->replicas[i]);
         size_max = max_u64(size_max, size_for_refills(groups->replicas[i], room));
         archive_size = max_u64(archive_size, size_for_archives(groups->replicas[i]));
     }
-    size_max = max_u64(size_max, min_u64(archive_size, room / 2));
+    size_max = max_u64(size_max, min_u64(archive_size, share));
     const uint64_t needed = min_u64(size_max, wal_history_wanted_size(ctx->wal));
     retention_limit_update(limit, needed, room, ctx->now_ms);
     wal_history_trim(ctx->wal, limit->size);

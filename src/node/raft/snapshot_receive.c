@@ -5,10 +5,12 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "base/mark.h"
+#include "base/min_max.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "node/context/context.h"
 #include "node/links/peers.h"
+#include "node/raft/disk_intake.h"
 #include "node/raft/disk_space.h"
 #include "node/raft/snapshot_private.h"
 
@@ -50,11 +52,6 @@ static uint32_t room_of(const struct groups *groups)
     const size_t max = share > 0 && share < BUFFER_SIZE_MAX ? share : BUFFER_SIZE_MAX;
     const size_t queued = staging_status(groups->snapshots->staging).queued_size;
     return queued < max ? (uint32_t)(max - queued) : 0;
-}
-
-static bool has_space(const struct groups *groups, group_id group, uint64_t size)
-{
-    return group == CLUSTER_GROUP_ROOT || disk_space_fits(groups, size);
 }
 
 /* ---- replies ---- */
@@ -168,7 +165,11 @@ static int take_chunk(struct replica *replica, const struct snapshot_data *chunk
     struct staging *staging = groups->snapshots->staging;
     struct incoming *incoming = &groups->snapshots->incoming;
     struct snapshot_progress *at = &incoming->at;
-    if (!has_space(groups, at->group, staging_status(staging).queued_size + chunk->packed.size)) {
+    disk_space_charge(groups, chunk->packed.size);
+    /* The sender may have measured the snapshot since its offer. */
+    const uint64_t total = max_u64(at->size + chunk->packed.size, at->size == 0 ? chunk->total : 0);
+    if (!disk_intake_takes_snapshot(groups, at->group, total,
+                                    minus_u64(at->size, staging_status(staging).queued_size))) {
         return Q_ENOSPC;
     }
     if (hash_bytes_seeded(chunk->packed, at->checksum) != chunk->checksum) {
@@ -290,7 +291,7 @@ static void begin_stream(struct replica *replica, node_id from, const struct sna
         .total = offer->total,
         .chunk_at_ms = groups->ctx->now_ms,
     };
-    if (has_space(groups, offer->group, offer->total)) {
+    if (disk_intake_takes_snapshot(groups, offer->group, offer->total, 0)) {
         continue_stream(replica, offer);
     } else {
         refuse_stream(groups, Q_ENOSPC);

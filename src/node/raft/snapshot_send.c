@@ -39,6 +39,8 @@
 #define WASTE_MS_MAX ((uint64_t)10 * 60 * 1000)
 /* A measured size is used until the estimate has changed by this part. */
 #define REMEASURE_PART 8
+/* Every so many refusals, any fall of the estimate is enough: it may be all that was missing. */
+#define REMEASURE_REFUSALS 8
 
 struct snapshot_sender {
     struct list link; /* In groups->streams. */
@@ -263,7 +265,8 @@ static uint64_t expected_size(const struct replica *replica, node_id to)
     }
     const uint64_t then = record->measured_estimate;
     const uint64_t change = estimate > then ? estimate - then : then - estimate;
-    return change < then / REMEASURE_PART ? record->measured_size : 0;
+    const bool has_fallen = estimate < then && record->failures % REMEASURE_REFUSALS == 0;
+    return change < then / REMEASURE_PART && !has_fallen ? record->measured_size : 0;
 }
 
 /* The replica's stream to that node, which is begun if there is none. NULL if it has to wait. */

@@ -59,6 +59,9 @@ struct transfer_record *transfer_update(struct groups *groups, const struct snap
     record->transfer.rate = before.rate;
     record->transfer.attempts = before.attempts + is_new;
     record->transfer.failure = before.failure;
+    if (before.failure == SNAPSHOT_FAILURE_NO_SPACE && now->bytes_done == 0) {
+        record->transfer.phase = SNAPSHOT_PHASE_WAITING; /* The sender only measures so far. */
+    }
     if (now->phase == SNAPSHOT_PHASE_INSTALLING ||
         (now->bytes_total > 0 && now->bytes_total < now->bytes_done)) {
         record->transfer.bytes_total = now->bytes_done;

@@ -66,13 +66,6 @@ bool admission_takes_arguments(struct node_context *ctx, struct node_request *re
     return !may_have_many || takes_many_arguments(ctx, request);
 }
 
-static bool adds_no_data(void *unused, const struct request *command)
-{
-    (void)unused;
-    const bool is_deletion = command->op == OP_REPLACE && command->arg_count < 3;
-    return is_deletion || !op_adds_data(command->op);
-}
-
 /* Whether the log has no memory left, or logged writes have used a third of their timeout, so that
  * another might end in doubt. */
 static bool is_overloaded(const struct router *router)
@@ -118,9 +111,9 @@ static bool is_client_write(const struct node_request *request)
 static bool has_space_in(struct router *router, struct node_request *request, group_id group)
 {
     char why[DISK_REFUSAL_SIZE];
-    if (!disk_space_is_short(router->groups, group, why) ||
-        request_all_commands(&request->request, router->ctx->args, REQUEST_ARGS_MAX, adds_no_data,
-                             NULL)) {
+    disk_space_charge(router->groups, request->body_size);
+    if (!disk_space_is_short(router->groups, group, request->body_size, why) ||
+        !disk_request_adds_data(&request->request, router->ctx->args, REQUEST_ARGS_MAX)) {
         return true;
     }
     disk_space_count_refusal(router->groups);
@@ -139,7 +132,7 @@ static bool key_has_space(void *context, struct bytes key)
     struct space_search *search = context;
     char why[DISK_REFUSAL_SIZE];
     search->group = node_group_of_key(search->router->ctx, search->keyspace, key);
-    return !disk_space_is_short(search->router->groups, search->group, why);
+    return !disk_space_is_short(search->router->groups, search->group, 0, why);
 }
 
 bool admission_expects_space(struct router *router, struct node_request *request)

@@ -653,7 +653,12 @@ TEST(a_refusal_for_space_costs_no_chunk_backs_off_and_rests_on_the_true_size)
     node_watch_disk(groups_at(&scene, scene.leader), &probe);
     probe.context = &small;
     node_watch_disk(groups_at(&scene, scene.lagging), &probe);
-    world_run_for(&scene.world, 20000);
+    for (int i = 0; i < 20000; i++) {
+        world_run_for(&scene.world, 1);
+        if (snapshot_transfer_count(groups_at(&scene, scene.lagging)) > 0) {
+            EXPECT(transfer_at(&scene, scene.lagging).phase == SNAPSHOT_PHASE_WAITING);
+        }
+    }
     EXPECT(traffic.count == 0 && traffic.offers >= 3 && traffic.offers <= 7);
     const node_id ends[] = {scene.leader, scene.lagging};
     for (size_t i = 0; i < 2; i++) {

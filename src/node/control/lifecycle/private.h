@@ -3,6 +3,7 @@
 #define Q_NODE_CONTROL_LIFECYCLE_PRIVATE_H
 
 #include "node/control/lifecycle/lifecycle.h"
+#include "node/control/lifecycle/replica_drop.h"
 #include "node/raft/log_tails.h"
 #include "node/raft/retention.h"
 
@@ -13,6 +14,7 @@
 
 struct lifecycle {
     struct retention_limit retention;
+    struct replica_drop drop;
     uint64_t compact_at_ms;    /* Next look at them. */
     uint64_t log_bytes_left;   /* In the logs, after they were last cut for their size. */
     uint64_t log_memory_retry; /* Below this size of the logs, freeing some is not tried again. */
@@ -32,6 +34,8 @@ void groups_start_leaderless(struct control *control);
 void groups_remove(struct control *control, struct replica *replica);
 
 /* retire.c */
+/* Deletes the replica's state and log now, and starts an empty one that keeps its promises. */
+void retire_and_restart(struct control *control, struct replica *replica);
 /* A leaderless replica goes, and all that is left of it: it has passed on what it had. It may come
  * back when that has been deleted for good. */
 void groups_retire_leaderless(struct control *control, struct leaderless_replica *replica);

@@ -194,6 +194,13 @@ void groups_begin_anew(struct control *control, struct replica *replica, raft_te
     find(control, group)->is_wanted = true;
 }
 
+void retire_and_restart(struct control *control, struct replica *replica)
+{
+    const group_id group = replica->group;
+    leave(control, replica, retire_state_left(replica));
+    find(control, group)->is_wanted = true;
+}
+
 void groups_retire_leaderless(struct control *control, struct leaderless_replica *replica)
 {
     const group_id group = replica->group;

@@ -7,6 +7,7 @@
 #include "base/os/log.h"
 #include "db/reply.h"
 #include "node/context/context.h"
+#include "node/control/rebalance/demotion.h"
 #include "node/control/rebalance/leader_transfer.h"
 #include "node/control/rebalance/private.h"
 #include "node/control/state.h"
@@ -49,6 +50,7 @@ struct placing {
     struct placing_job *job; /* Owned; while it is moving. */
     raft_term led_term;      /* The term it leads in, or led last. */
     struct leader_transfer transfer;
+    struct demotion demotion;
 };
 
 struct placing_job {
@@ -263,7 +265,9 @@ static bool next_members(const struct placing_job *job,
         const node_id id = wanted->voters[i];
         if (!raft_configuration_has_voter(now, id)) {
             insert_node(out->learners, &out->learner_count, id);
-            have_caught_up = have_caught_up && has_learner(now, id) && has_caught_up(job, id);
+            have_caught_up = have_caught_up && has_learner(now, id) && has_caught_up(job, id) &&
+                             raft_progress_of(&job->replica->raft, id)->match_index >=
+                                 job->replica->placing->demotion.granted_index;
         }
     }
     if (!raft_configuration_equal(out, now)) {
@@ -379,6 +383,7 @@ static bool is_due(const struct replica *replica, const struct cluster_shard *sh
 {
     const struct raft_configuration wanted = voters_only(&shard->target);
     return cluster_shard_is_moving(shard) ||
+           demotion_is_pending(&replica->placing->demotion, replica) ||
            !raft_configuration_equal(&replica->raft.configuration, &wanted);
 }
 
@@ -407,14 +412,21 @@ static void step(struct control *control, struct replica *replica)
         Q_MARK(PLACING_WAITS_FOR_MAP);
         return; /* It is on its way. */
     }
+    const bool is_settled = raft->configuration_index <= raft->commit_index &&
+                            !raft_configuration_is_joint(&raft->configuration);
+    if (is_settled && demotion_step(&replica->placing->demotion, control, replica)) {
+        return;
+    }
+    if (is_placed(raft, &wanted) && !cluster_shard_is_moving(shard)) {
+        return; /* Only a demotion is pending. */
+    }
     if (is_placed(raft, &wanted)) {
         if (job->led_term != raft->hard.term || job->led_about != shard->changed) {
             ask(job, JOB_ASKS_LEAD, shard);
         } else {
             report(job, shard);
         }
-    } else if (raft->configuration_index <= raft->commit_index &&
-               !raft_configuration_is_joint(&raft->configuration)) {
+    } else if (is_settled) {
         take_step(job, &wanted);
     }
 }
@@ -472,6 +484,15 @@ void placing_look(struct control *control, struct replica *replica)
             all->astray_at_ms = control->ctx->now_ms + ASTRAY_MS;
         }
     }
+}
+
+void placing_ask_to_drop(struct control *control,
+                         struct replica *replica,
+                         node_id from,
+                         const struct drop_message *request)
+{
+    demotion_ask(&replica->placing->demotion, replica, from, request);
+    placing_look(control, replica);
 }
 
 void placing_enter(struct replica *replica)

@@ -28,6 +28,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+struct drop_message;
 struct replica;
 
 void placing_init(struct control *control);
@@ -37,6 +38,11 @@ void placing_enter(struct replica *replica);
 void placing_role_changed(struct control *control, struct replica *replica);
 /* The replica's role, or the map's entry of its group, has changed. */
 void placing_look(struct control *control, struct replica *replica);
+/* A follower asks to drop its copy (demotion.h). */
+void placing_ask_to_drop(struct control *control,
+                         struct replica *replica,
+                         node_id from,
+                         const struct drop_message *request);
 /* The node's map has changed. */
 void placing_follow_map(struct control *control);
 /* The replica goes. */

@@ -229,6 +229,7 @@ void life_driver_tick(struct leaderless_replica *replica)
     if (!fill_view(replica, &view)) {
         return;
     }
+    transfer_free_space(replica);
     if (replica->transfer != NULL) {
         transfer_turn(replica);
     } else if (replica_life_must_fetch(&replica->life, &view, NULL) != 0) {

@@ -12,18 +12,22 @@
 #include "node/leaderless/repair/transfer.h"
 
 #include "base/check.h"
+#include "base/err.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "core/cluster/epoch.h"
 #include "db/machine/keys.h"
 #include "node/context/context.h"
 #include "node/leaderless/clock_driver.h"
+#include "node/leaderless/merging.h"
 #include "node/leaderless/moves/life_driver.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/repair/page.h"
 #include "node/links/pieces.h"
 #include "node/links/resend.h"
 #include "node/links/upgrade.h"
+#include "node/raft/disk_intake.h"
+#include "node/raft/disk_space.h"
 #include "node/raft/groups.h"
 
 #define ASK_AGAIN_MS 500
@@ -34,11 +38,17 @@
 #define SETTLE_MS 1000
 /* A scan that falls behind the writes more often goes on without them, so that it ends. */
 #define REWINDS_MAX 2
+/* A scan for space is repeated after this time plus its duration, or a multiple if it freed
+ * nothing. */
+#define FREE_AGAIN_MS     5000
+#define FREE_AGAIN_FACTOR 20
 
 struct transfer {
     node_id from;
     uint32_t number; /* Of this transfer, in questions and answers. */
     bool is_resumable;
+    bool only_frees; /* See transfer_free_space. */
+    uint64_t began_at_ms;
     struct scan_position position;
     struct vector first; /* The sender's V at the first page, ... */
     bool has_first;      /* ... unless the scan was resumed. */
@@ -88,19 +98,24 @@ static void acknowledge(struct leaderless_replica *replica)
     }
 }
 
-void transfer_start(struct leaderless_replica *replica, node_id from)
+static bool has_space(const struct leaderless_replica *replica)
+{
+    return disk_intake_takes(replica->shards->groups, replica->group, INTAKE_BACKLOG, 0);
+}
+
+static void begin(struct leaderless_replica *replica, node_id from, bool only_frees)
 {
     struct leaderless_shards *shards = replica->shards;
     Q_CHECK(replica->transfer == NULL);
-    log_event(LOG_INFO, "transfer_begins", "shard=%u from=%u new=%d", replica->group, from,
-              !leaderless_has_state(replica));
     replica->transfer = heap_alloc(sizeof *replica->transfer);
     shards->transfer_count++;
     leaderless_shards_are_busy(shards);
     replica->transfer->from = from;
     replica->transfer->number = ++shards->fetches;
     replica->transfer->is_resumable = node_has_version(replica->ctx, CLUSTER_VERSION_4);
-    if (replica->transfer->is_resumable) {
+    replica->transfer->only_frees = only_frees;
+    replica->transfer->began_at_ms = shards->ctx->now_ms;
+    if (replica->transfer->is_resumable && !only_frees) {
         replica->transfer->position = replica->resume.current;
     }
     replica->transfer->heard_at_ms = shards->ctx->now_ms;
@@ -109,6 +124,33 @@ void transfer_start(struct leaderless_replica *replica, node_id from)
         replica->progress = (struct transfer_progress){.moved_at_ms = shards->ctx->now_ms};
     }
     ask(replica);
+}
+
+void transfer_start(struct leaderless_replica *replica, node_id from)
+{
+    if (has_space(replica)) {
+        log_event(LOG_INFO, "transfer_begins", "shard=%u from=%u new=%d", replica->group, from,
+                  !leaderless_has_state(replica));
+        begin(replica, from, false);
+    }
+}
+
+static struct replica_space *space_of(const struct leaderless_replica *replica)
+{
+    return &groups_route(replica->shards->groups, replica->group)->space;
+}
+
+void transfer_free_space(struct leaderless_replica *replica)
+{
+    if (!disk_intake_is_stuck(replica->shards->groups) || !space_of(replica)->is_blocked ||
+        replica->ctx->now_ms < space_of(replica)->free_at_ms || !transfer_may_start(replica) ||
+        replica->filling != NULL || replica_life_is_retired(&replica->life)) {
+        return;
+    }
+    const node_id from = transfer_choose_source(replica, NODE_NONE);
+    if (from != NODE_NONE) {
+        begin(replica, from, true);
+    }
 }
 
 /* The end of a transfer still waits for the disk. Until it is applied V is as before, and the same
@@ -310,12 +352,65 @@ static bool take_page(struct leaderless_replica *replica,
     return has_all;
 }
 
+/* A tombstone of an absent key frees nothing, but keeps the streams from storing the key's value.
+ */
+static bool frees_space(struct leaderless_replica *replica, struct bytes encoded)
+{
+    struct leaderless_record record;
+    if (leaderless_record_decode(encoded, &record) != Q_OK) {
+        return false;
+    }
+    const struct disk_status disk = node_disk_status(replica->shards->groups);
+    const bool shrinks = record.value.size < merging_stored_of(replica, record.key).size;
+    return (shrinks || (record.version.is_tombstone && disk_status_can_compact(&disk))) &&
+           merging_is_news(replica, &record);
+}
+
+static void take_freeing_page(struct leaderless_replica *replica,
+                              const struct leaderless_message *page,
+                              const struct origin_operation *records)
+{
+    struct groups *groups = replica->shards->groups;
+    struct transfer *transfer = replica->transfer;
+    const uint64_t now_ms = replica->ctx->now_ms;
+    for (size_t i = 0; i < page->record_count; i++) {
+        const struct bytes record = records[i].payload;
+        transfer->count += frees_space(replica, record) &&
+                           disk_intake_takes(groups, replica->group, INTAKE_FREEING, record.size) &&
+                           leaderless_log_repair(replica, record, NULL);
+    }
+    transfer->position = (struct scan_position){.place = page->next, .upto = page->applied};
+    transfer->page_count++;
+    replica->progress.place = page->next;
+    replica->progress.moved_at_ms = now_ms;
+    if (page->next != 0) {
+        acknowledge(replica);
+        return;
+    }
+    log_event(LOG_INFO, "deletions_fetched", "shard=%u from=%u versions=%llu", replica->group,
+              transfer->from, (unsigned long long)transfer->count);
+    const uint64_t factor = transfer->count > 0 ? 1 : FREE_AGAIN_FACTOR;
+    space_of(replica)->free_at_ms =
+        now_ms + FREE_AGAIN_MS + factor * (now_ms - transfer->began_at_ms);
+    transfer_stop(replica);
+}
+
 void transfer_answered(struct leaderless_replica *replica,
                        node_id from,
                        const struct leaderless_message *message,
                        const struct origin_operation *records)
 {
-    if (!is_next_page(replica, from, message) || !take_page(replica, message, records)) {
+    if (!is_next_page(replica, from, message)) {
+        return;
+    }
+    if (replica->transfer->only_frees) {
+        take_freeing_page(replica, message, records);
+        return;
+    }
+    if (!take_page(replica, message, records)) {
+        if (!has_space(replica)) {
+            transfer_stop(replica);
+        }
         return;
     }
     struct transfer *transfer = replica->transfer;

@@ -14,8 +14,14 @@
 bool transfer_may_start(const struct leaderless_replica *replica);
 /* A live replica other than `but` and this one; NODE_NONE if there is none. */
 node_id transfer_choose_source(const struct leaderless_replica *replica, node_id but);
-/* Fetches the state of `from`. No transfer to this replica may be running. */
+/* Fetches the state of `from`. No transfer to this replica may be running. Does nothing while the
+ * disk has no room. */
 void transfer_start(struct leaderless_replica *replica, node_id from);
+/* If the disk is full of outdated values (disk_intake_is_stuck), scans another replica and takes
+ * only the versions that free space. They merge like read repairs, so V stays, and no write is
+ * lost.
+ */
+void transfer_free_space(struct leaderless_replica *replica);
 void transfer_asked(struct leaderless_replica *replica,
                     node_id from,
                     const struct leaderless_message *question);

@@ -156,7 +156,7 @@ void round_take_past(struct round *round, node_id from, const struct leaderless_
             return;
         }
         /* The write follows it in the log, so nothing has to wait for the disk. */
-        if (!leaderless_replica_repair(replica, answer->record, NULL)) {
+        if (!leaderless_log_repair(replica, answer->record, NULL)) {
             return;
         }
     }

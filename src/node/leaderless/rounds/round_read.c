@@ -9,6 +9,7 @@
 #include "node/leaderless/private.h"
 #include "node/leaderless/rounds/round_parts.h"
 #include "node/links/resend.h"
+#include "node/raft/disk_space.h"
 
 /* The record of the chosen version; one without a version if the key is missing. */
 static struct leaderless_record found(const struct round *round)
@@ -269,6 +270,9 @@ bool round_go_on_reading(struct round *round)
         if (!round->is_begun) {
             return false;
         }
+        /* A replica without disk space answers the read, but not its repair. */
+        round->read.is_wide |=
+            round->level == LEADERLESS_QUORUM && disk_space_has_short_peer(round->shards->groups);
     }
     enum read_outcome outcome = judge(round, &holders);
     while (outcome == READ_WAITS && ask_next(round, replica, &holders)) {

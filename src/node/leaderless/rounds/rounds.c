@@ -9,6 +9,7 @@
 #include "node/leaderless/private.h"
 #include "node/leaderless/rounds/round_parts.h"
 #include "node/links/peers.h"
+#include "node/raft/disk_space.h"
 #include "node/raft/groups.h"
 #include "node/router/admission.h"
 #include "node/router/forward_check.h"
@@ -378,6 +379,14 @@ static void take_scan_of_replica(struct leaderless_shards *shards,
     }
 }
 
+/* A replica without disk space can store neither a write nor what a read repairs. */
+static bool lacks_space(const struct leaderless_shards *shards, const struct node_request *request)
+{
+    return disk_space_defers_to_others(shards->groups, request->group) &&
+           request->request.level != LEVEL_LOCAL && request->request.op != OP_SCAN &&
+           request->request.op != OP_CHANGES && needs_round(shards->ctx, request);
+}
+
 void rounds_take(struct leaderless_shards *shards,
                  struct leaderless_replica *replica,
                  struct node_request *request)
@@ -396,7 +405,7 @@ void rounds_take(struct leaderless_shards *shards,
     if (is_feed && leaderless_feed_forward(shards, request)) {
         return;
     }
-    if (replica != NULL && leaderless_replica_may_serve(replica)) {
+    if (replica != NULL && leaderless_replica_may_serve(replica) && !lacks_space(shards, request)) {
         if (is_feed) {
             leaderless_feed_read(replica, request);
         } else if (op_writes(request->request.op) &&

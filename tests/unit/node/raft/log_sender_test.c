@@ -166,7 +166,7 @@ TEST(the_log_for_an_absent_member_follows_the_data_and_the_free_space)
     EXPECT(retained(rig.leader) > 7 * SEGMENT && retained(rig.leader) <= 8 * SEGMENT);
     rig.disk_size = 16 * SEGMENT;
     run_for(1000);
-    EXPECT(retained(rig.leader) > 0 && retained(rig.leader) <= 4 * SEGMENT);
+    EXPECT(retained(rig.leader) > 4 * SEGMENT && retained(rig.leader) <= 7 * SEGMENT);
     world_start(&world, rig.away);
     EXPECT(catches_up() && rig.has_seen_snapshot);
     world_close(&world);

@@ -1,0 +1,31 @@
+/* Drops a stale Raft replica whose disk has no room to catch up beside it (decision 0162).
+ *
+ * A stuck node (node/raft/disk_intake.h) asks the leader of one blocked shard at a time. The leader
+ * makes the replica a learner, and then grants the drop (control/rebalance/demotion.h). The replica
+ * is retired, which keeps its term, its vote and the end of its log, and starts again empty.
+ *
+ * A blocked replica cannot log the change that demotes it, and a grant can arrive late. So the
+ * grant names a committed entry that any promotion requires. A replica that has never held that
+ * entry is still a learner.
+ */
+#ifndef Q_NODE_CONTROL_LIFECYCLE_REPLICA_DROP_H
+#define Q_NODE_CONTROL_LIFECYCLE_REPLICA_DROP_H
+
+#include "base/cursor.h"
+#include "base/ids.h"
+#include "node/parts.h"
+
+/* Starts zeroed. */
+struct replica_drop {
+    group_id group; /* The shard that is asked for, until `until_ms`. */
+    uint64_t until_ms;
+    uint64_t tick_at_ms;
+    bool has_work; /* As of the last tick. */
+};
+
+void replica_drop_tick(struct control *control);
+uint64_t replica_drop_deadline(const struct control *control);
+/* Takes a PEER_DROP: a request or a grant. */
+void replica_drop_receive(struct control *control, node_id from, struct reader *r);
+
+#endif

@@ -1,0 +1,135 @@
+#include "node/control/rebalance/demotion.h"
+
+#include "base/err.h"
+#include "base/os/log.h"
+#include "node/context/context.h"
+#include "node/control/health/replica_health.h"
+#include "node/control/state.h"
+#include "node/links/peers.h"
+
+/* A replica that ignores so many grants may hold their entry, and needs a newer one. */
+#define REPEATS_MAX 8
+
+/* Only answers after the request count, because a follower may have just died. */
+static bool is_current(const struct demotion *demotion,
+                       const struct control *control,
+                       const struct cluster_shard *shard,
+                       const struct raft_progress *progress)
+{
+    const enum replica_state state = node_replica_health(control, shard, progress->id).state;
+    return progress->match_index >= demotion->commit_index &&
+           progress->heard_at_ms > demotion->asked_at_ms &&
+           (state == REPLICA_CURRENT || state == REPLICA_DISK_LOW);
+}
+
+static bool has_current_majority(const struct demotion *demotion,
+                                 const struct control *control,
+                                 const struct raft *raft,
+                                 const struct cluster_shard *shard)
+{
+    const struct cluster_map *map = control->ctx->view.map;
+    const size_t factor = cluster_map_replication(map, cluster_map_keyspace(map, shard->keyspace));
+    size_t count = 0;
+    for (size_t i = 0; i < raft->configuration.voter_count; i++) {
+        const node_id id = raft->configuration.voters[i];
+        count += id == control->ctx->self ||
+                 (id != demotion->node &&
+                  is_current(demotion, control, shard, raft_progress_of(raft, id)));
+    }
+    return 2 * count > factor && 2 * count > raft->configuration.voter_count;
+}
+
+static bool are_others_voters(const struct raft *raft,
+                              const struct cluster_shard *shard,
+                              node_id node)
+{
+    for (size_t i = 0; i < shard->replicas.count; i++) {
+        const node_id id = shard->replicas.nodes[i];
+        if (id != node && !raft_configuration_has_voter(&raft->configuration, id)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool demote(struct replica *leader, node_id node)
+{
+    const struct raft_configuration *now = &leader->raft.configuration;
+    struct raft_configuration next = {.learners = {node}, .learner_count = 1};
+    for (size_t i = 0; i < now->voter_count; i++) {
+        if (now->voters[i] != node) {
+            next.voters[next.voter_count++] = now->voters[i];
+        }
+    }
+    raft_index index = 0;
+    if (replica_change_members(leader, &next, &index) != Q_OK) {
+        return false;
+    }
+    log_event(LOG_WARN, "replica_demoted", "group=%u replica=%u index=%llu", leader->group, node,
+              (unsigned long long)index);
+    return true;
+}
+
+static void grant(struct demotion *demotion, struct links *links, const struct raft *raft)
+{
+    struct drop_message answer = demotion->request;
+    answer.index = raft->commit_index;
+    demotion->repeats = answer.index == demotion->granted_index ? demotion->repeats + 1 : 0;
+    demotion->granted_index = answer.index;
+    struct buf *out = links_send_begin(links, demotion->node, PEER_DROP);
+    if (out != NULL) {
+        struct writer w = writer_of(buf_reserve(out, DROP_MESSAGE_SIZE), DROP_MESSAGE_SIZE);
+        drop_message_write(&w, &answer);
+        buf_added(out, writer_size(&w));
+        links_send_end(links, demotion->node);
+    }
+    demotion->node = NODE_NONE;
+}
+
+void demotion_ask(struct demotion *demotion,
+                  struct replica *leader,
+                  node_id from,
+                  const struct drop_message *request)
+{
+    const struct raft *raft = &leader->raft;
+    const struct cluster_shard *shard = cluster_map_shard(leader->ctx->view.map, leader->group);
+    if (raft->role != RAFT_LEADER || raft->hard.term != request->term || shard == NULL ||
+        leader->group == CLUSTER_GROUP_ROOT || demotion_is_pending(demotion, leader) ||
+        !are_others_voters(raft, shard, from)) {
+        return;
+    }
+    demotion->node = from;
+    demotion->request = *request;
+    demotion->asked_at_ms = leader->ctx->now_ms;
+    demotion->commit_index = raft->commit_index;
+    replica_wake(leader);
+    replica_touch(leader);
+}
+
+bool demotion_is_pending(const struct demotion *demotion, const struct replica *leader)
+{
+    return demotion->node != NODE_NONE && demotion->request.term == leader->raft.hard.term &&
+           leader->ctx->now_ms < demotion->asked_at_ms + leader->ctx->options.election_max_ms;
+}
+
+bool demotion_step(struct demotion *demotion, struct control *control, struct replica *leader)
+{
+    const struct raft *raft = &leader->raft;
+    const struct cluster_shard *shard = cluster_map_shard(leader->ctx->view.map, leader->group);
+    if (!demotion_is_pending(demotion, leader) ||
+        !cluster_members_have(&shard->target, demotion->node) ||
+        !raft_configuration_has_member(&raft->configuration, demotion->node) ||
+        !are_others_voters(raft, shard, demotion->node) ||
+        !has_current_majority(demotion, control, raft, shard)) {
+        return false;
+    }
+    if (raft_configuration_has_voter(&raft->configuration, demotion->node)) {
+        /* A move ends without this replica's help, but would wait for it as a learner. */
+        return !cluster_shard_is_moving(shard) && demote(leader, demotion->node);
+    }
+    grant(demotion, control->links, raft);
+    if (demotion->repeats >= REPEATS_MAX && raft->log.last_index == raft->commit_index) {
+        checksum_propose(leader);
+    }
+    return false;
+}

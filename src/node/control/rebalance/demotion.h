@@ -1,0 +1,33 @@
+/* The leader's side of dropping a replica for space (control/lifecycle/replica_drop.h).
+ *
+ * The leader makes the replica a learner. Once that is committed, it grants the drop. Both steps
+ * need a majority of the keyspace's replication factor to be current without that replica, and all
+ * other replicas to be voters. placing.h promotes the learner again when it has caught up.
+ */
+#ifndef Q_NODE_CONTROL_REBALANCE_DEMOTION_H
+#define Q_NODE_CONTROL_REBALANCE_DEMOTION_H
+
+#include "node/links/peer_message.h"
+#include "node/raft/replica.h"
+
+/* The request that a leader works on. Starts zeroed. */
+struct demotion {
+    node_id node; /* NODE_NONE = there is none. */
+    struct drop_message request;
+    uint64_t asked_at_ms;
+    raft_index commit_index;  /* When the request arrived. */
+    raft_index granted_index; /* No learner may be promoted without this entry. */
+    uint32_t repeats;         /* Of the grant with that entry. */
+};
+
+/* Notes a request, unless another is pending or it cannot be met. */
+void demotion_ask(struct demotion *demotion,
+                  struct replica *leader,
+                  node_id from,
+                  const struct drop_message *request);
+bool demotion_is_pending(const struct demotion *demotion, const struct replica *leader);
+/* Demotes or grants, if the conditions hold. The leader's configuration must be committed and not
+ * joint, and its map fresh. True if it has proposed a configuration. */
+bool demotion_step(struct demotion *demotion, struct control *control, struct replica *leader);
+
+#endif
