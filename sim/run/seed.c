@@ -9,6 +9,7 @@
 #include "sim/fault/leader_zones.h"
 #include "sim/fault/new_addresses.h"
 #include "sim/fault/refounding.h"
+#include "sim/fault/small_disks.h"
 #include "sim/fault/split_brain.h"
 #include "sim/fault/spreading_damage.h"
 #include "sim/operator/operator.h"
@@ -17,9 +18,9 @@
 
 /* Each scenario builds a cluster of its own, for its share of the seeds. */
 static void (*const SCENARIOS[])(uint64_t seed, struct violation *violation) = {
-    split_brain_judge,    refounding_judge,       new_addresses_judge,
-    empty_restarts_judge, departures_judge,       disk_pressure_judge,
-    leader_zones_judge,   spreading_damage_judge, large_reads_judge,
+    split_brain_judge, refounding_judge,    new_addresses_judge, empty_restarts_judge,
+    departures_judge,  disk_pressure_judge, leader_zones_judge,  spreading_damage_judge,
+    large_reads_judge, small_disks_judge,
 };
 
 static void run_operator(const struct sim_options *options, struct violation *violation)

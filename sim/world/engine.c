@@ -275,3 +275,15 @@ uint64_t sim_engine_size(struct engine *engine)
 {
     return of(engine)->digest.size;
 }
+
+uint64_t sim_engine_size_of(struct engine *engine, struct bytes from, struct bytes to)
+{
+    const struct engine_ops *ops = engine->ops;
+    struct engine_iterator *iterator = ops->iterator_new(engine, NULL, from, to);
+    uint64_t size = 0;
+    while (ops->iterator_next(iterator)) {
+        size += ops->iterator_key(iterator).size + ops->iterator_value(iterator).size;
+    }
+    ops->iterator_free(iterator);
+    return size;
+}

@@ -38,5 +38,7 @@ uint64_t sim_engine_digest(struct engine *engine, group_id group);
 uint64_t sim_engine_persisted_index(struct engine *engine, group_id group);
 /* The bytes of all its keys and values, at no cost. */
 uint64_t sim_engine_size(struct engine *engine);
+/* The same of the keys [from, to), which it reads. */
+uint64_t sim_engine_size_of(struct engine *engine, struct bytes from, struct bytes to);
 
 #endif

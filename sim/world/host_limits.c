@@ -28,14 +28,7 @@ static struct disk_usage measure(void *context)
 static uint64_t size_of(void *context, struct bytes from, struct bytes to)
 {
     const struct host *host = context;
-    const struct engine_ops *ops = host->engine->ops;
-    struct engine_iterator *iterator = ops->iterator_new(host->engine, NULL, from, to);
-    uint64_t size = 0;
-    while (ops->iterator_next(iterator)) {
-        size += ops->iterator_key(iterator).size + ops->iterator_value(iterator).size;
-    }
-    ops->iterator_free(iterator);
-    return size;
+    return sim_engine_size_of(host->engine, from, to);
 }
 
 static bool is_stalled(void *context)
