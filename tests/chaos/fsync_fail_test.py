@@ -152,8 +152,7 @@ def on_small_disks(role):
         disks.close()
 
 
-@case("a follower whose disk is full waits, and comes back by itself when there is space again",
-      long_only=True)
+@case("a follower whose disk is full waits, and comes back by itself when there is space again")
 def fill_follower():
     on_small_disks("follower")
 
