@@ -588,9 +588,6 @@ static int open_in(const char *directory,
         rocks->filter =
             rocks_filter_new(rocks->db, rocks_loader_pace(rocks->loader), mode.filter_size);
     }
-    if (mode.settings != NULL && mode.settings->starts_paused) {
-        reclaimer_note_paused(rocks->reclaimer);
-    }
     *out_engine = &rocks->engine;
     return Q_OK;
 }

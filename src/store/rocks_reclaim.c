@@ -342,9 +342,9 @@ void reclaimer_free(struct reclaimer *reclaimer)
     heap_free(reclaimer);
 }
 
-void reclaimer_note_paused(struct reclaimer *reclaimer)
+void reclaimer_note_options(struct reclaimer *reclaimer, rocksdb_options_t *options)
 {
-    reclaimer->is_paused = true;
+    reclaimer->is_paused = rocksdb_options_get_disable_auto_compactions(options) != 0;
 }
 
 bool reclaimer_purge(struct reclaimer *reclaimer, struct bytes from, struct bytes to, uint64_t free)

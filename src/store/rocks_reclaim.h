@@ -14,8 +14,8 @@ struct reclaimer;
 struct reclaimer *reclaimer_new(const char *directory, rocksdb_t *db, struct rocks_pace *pace);
 /* Ends the compaction under way. NULL is fine. */
 void reclaimer_free(struct reclaimer *reclaimer);
-/* The database was opened with its own compactions disabled. */
-void reclaimer_note_paused(struct reclaimer *reclaimer);
+/* The database was opened with these options, which may disable its own compactions. */
+void reclaimer_note_options(struct reclaimer *reclaimer, rocksdb_options_t *options);
 
 /* In the flusher's thread: estimates what a sorted batch frees, before it is loaded, ... */
 void reclaimer_sample(struct reclaimer *reclaimer,
