@@ -398,6 +398,7 @@ static void draw_hot_path(struct sim_options *out, uint64_t seed)
     }
     if (prng_chance(&prng, 1, 2)) {
         out->snapshot_chunk = (uint32_t)draw_log_uniform(&prng, 128, 4096);
+        out->staged_rot = prng_chance(&prng, 1, 2);
     }
 }
 

@@ -128,6 +128,7 @@
       "writes that persist all")                                                                   \
     X(uint32_t, linger_ms, "linger_ms", 0, 20, 0, "wait of appends and streams for company")       \
     X(uint32_t, snapshot_chunk, "snapshot_chunk", 0, 65536, 0, "bytes of rows; 0 = the usual")     \
+    X(bool, staged_rot, "staged_rot", 0, 1, 0, "bits flip in snapshots that are being received")   \
     X(uint32_t, background_rate, "background_rate", 0, 1073741824, 0, "bytes a second; 0 = any")   \
     X(uint32_t, cold_read_ppm, "cold_read_ppm", 0, 1000000, 0, "reads that may miss the cache")    \
     X(uint32_t, table_memory, "table_memory", 0, 1073741824, 0, "of the table; 0 = there is none") \

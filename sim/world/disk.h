@@ -88,6 +88,11 @@ void disk_wipe(struct disk *disk);
 void disk_visit(const struct disk *disk, void (*visit)(void *, const char *path), void *context);
 /* Flips one bit of a file, at most where its last synced write ends. False when it is empty. */
 bool disk_rot(struct disk *disk, const char *path, struct prng *prng);
+/* Flips one bit that reads see, also while a process runs. False if the file is missing, empty or
+ * has such a bit already. */
+bool disk_rot_in_use(struct disk *disk, const char *path, struct prng *prng);
+/* The file exists, and disk_rot_in_use has damaged it. */
+bool disk_is_rotten(const struct disk *disk, const char *path);
 /* One of the last synced writes of the file, `back` from the newest, never reached the platter,
  * though that was reported: the bytes before it are there. False when there is no such write or a
  * later one has covered it. */

@@ -74,6 +74,28 @@ bool disk_rot(struct disk *disk, const char *path, struct prng *prng)
     return true;
 }
 
+bool disk_rot_in_use(struct disk *disk, const char *path, struct prng *prng)
+{
+    const struct name *name = disk_names_find(&disk->seen, path);
+    if (name == NULL || name->inode->is_rotten || name->inode->image.cached.size == 0) {
+        return false;
+    }
+    struct disk_image *image = &name->inode->image;
+    const uint64_t at = prng_below(prng, image->cached.size);
+    image->cached.data[at] ^= (uint8_t)(1U << prng_below(prng, 8));
+    if (at < image->durable.size) {
+        image->durable.data[at] = image->cached.data[at];
+    }
+    name->inode->is_rotten = true;
+    return true;
+}
+
+bool disk_is_rotten(const struct disk *disk, const char *path)
+{
+    const struct name *name = disk_names_find(&disk->seen, path);
+    return name != NULL && name->inode->is_rotten;
+}
+
 bool disk_lose_write(struct disk *disk, const char *path, size_t back)
 {
     return disk_image_lose(image_of(disk, path), back) != NULL;

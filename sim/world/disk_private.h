@@ -12,6 +12,7 @@
 struct inode {
     struct disk_image image;
     bool is_directory;
+    bool is_rotten; /* By disk_rot_in_use. */
     uint32_t open_count;
     bool marked; /* During collect. */
     struct inode *next;

@@ -8,6 +8,7 @@
 #include "node/links/channels.h"
 #include "node/links/peer_message.h"
 #include "node/raft/groups.h"
+#include "sim/fault/staged_rot.h"
 #include "sim/fault/stranding.h"
 #include "sim/workload/mixed/mixed.h"
 #include "sim/world/draw.h"
@@ -333,6 +334,7 @@ void host_turn(struct host *host)
     front_turn(&host->front);
     host_follow_links(host);
     damage_look(host);
+    staged_rot_turn(host);
     (void)host_limits_charge_disk(host); /* Only the log waits for the disk. */
     if (host->log_wanted) {
         start_log_job(host);

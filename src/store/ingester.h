@@ -29,6 +29,8 @@ struct ingester {
     int (*end_part)(struct ingester *ingester);
     /* Closes the open part, if there is one, without completing it. */
     void (*abandon_part)(struct ingester *ingester);
+    /* Undoes what an interrupted `ingest` has written into a part. NULL if it writes nothing. */
+    int (*restore_part)(struct ingester *ingester, uint32_t number);
     /* Adds the first `count` parts to the cleared range, atomically. Their files may be gone
      * afterwards. The rows are persistent after the engine's next flush at the latest. */
     int (*ingest)(struct ingester *ingester, struct bytes from, struct bytes to, uint32_t count);

@@ -121,6 +121,14 @@ static int clear_sequence_number(const char *path)
     return is_done ? Q_OK : Q_EIO;
 }
 
+static int restore_part(struct ingester *ingester, uint32_t number)
+{
+    char *path = new_part_path(self_of(ingester), number);
+    const int err = clear_sequence_number(path);
+    heap_free(path);
+    return err;
+}
+
 static int ingest_files(rocksdb_t *db, char **paths, uint32_t count, bool is_compacted)
 {
     rocksdb_ingestexternalfileoptions_t *options = rocksdb_ingestexternalfileoptions_create();
@@ -224,6 +232,7 @@ struct ingester *rocks_ingester_new(struct engine *table,
                                    .put = put,
                                    .end_part = end_part,
                                    .abandon_part = abandon_part,
+                                   .restore_part = restore_part,
                                    .ingest = ingest,
                                    .clear = clear,
                                    .reopen = reopen,

@@ -106,6 +106,36 @@ def sent_once():
         wait_until(lambda: not list(fifth.parent.iterdir()), LIMIT_S, "nothing stays staged")
 
 
+@case("parts that are damaged while their node is down, or while it runs, are fetched again")
+def damaged_parts():
+    with Serve(3, OPTIONS) as cluster, \
+            contextlib.closing(Meter(cluster.peer(3), cluster.peer(3) + 2)) as link:
+        behind = {"peer": f"127.0.0.1:{link.to}", "advertise": f"127.0.0.1:{cluster.peer(3)}"}
+        cluster.start(1)
+        cluster.start(2)
+        cluster.start(3, **behind)
+        cluster.wait_ready()
+        cluster.processes[3].stop()
+        values = fill(cluster.resp(1), 36)
+        link.size, link.limit = 0, 11 * MEGABYTE
+        process = cluster.start(3, **behind)
+        staged = cluster.data_directory(3) / "snapshots"
+        wait_until((staged / "part-2").exists, LIMIT_S, "two parts are complete")
+        process.stop(signal.SIGKILL)
+        os.truncate(staged / "part-1", 2 * MEGABYTE)
+        link.limit = link.size + 7 * MEGABYTE
+        process = cluster.start(3, **behind)
+        wait_until(lambda: "file=snapshots/part-1" in process.stderr(), LIMIT_S, "it is noticed")
+        with open(staged / "part-0", "r+b") as part:
+            part.seek(2 * MEGABYTE)
+            part.write(bytes(512))
+        link.limit = float("inf")
+        wait_installed(process)
+        expect_local(cluster, 3, values)
+        contains(process.stderr(), "snapshot_damaged group=1 file=snapshots/part-0")
+        expect("level=error" not in process.stderr(), process.stderr())
+
+
 @case("0.3.0 and this release refill each other, and a snapshot that 0.3.0 staged is installed")
 def mixed():
     with released.Mixed(3, OPTIONS) as cluster:

@@ -1,7 +1,8 @@
-/* libFuzzer target: the messages of a snapshot transfer, and the rows of a chunk. What is accepted
- * must be written back as the same bytes. */
+/* libFuzzer target: the messages of a snapshot transfer, the rows of a chunk, and the list of
+ * parts. What is accepted must be written back as the same bytes. */
 #include "base/check.h"
 #include "node/raft/snapshot_message.h"
+#include "node/raft/snapshot_parts.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -28,6 +29,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct snapshot_data chunk;
     struct snapshot_reply reply;
     struct snapshot_transfer notice;
+    struct snapshot_parts parts;
     struct buf again = {0};
     if (snapshot_data_read(&readers[0], &chunk)) {
         snapshot_data_append(&again, &chunk);
@@ -36,6 +38,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         snapshot_reply_append(&again, &reply);
     } else if (snapshot_notice_read(&readers[2], &notice)) {
         snapshot_notice_append(&again, &notice);
+    } else if (snapshot_parts_read(input, &parts)) {
+        snapshot_parts_append(&again, &parts);
+        snapshot_parts_clear(&parts);
     }
     Q_CHECK(buf_size(&again) == 0 || bytes_equal(buf_bytes(&again), input));
     buf_deinit(&again);

@@ -121,6 +121,15 @@ void installation_begin(struct replica *replica, raft_index index, raft_term ind
     };
 }
 
+void installation_cancel(struct groups *groups)
+{
+    struct installation *installation = &groups->snapshots->installation;
+    if (installation->replica != NULL) {
+        replica_touch(installation->replica);
+    }
+    *installation = (struct installation){0};
+}
+
 bool installation_complete(struct groups *groups)
 {
     struct node_context *ctx = groups->ctx;
@@ -185,4 +194,22 @@ int snapshot_prepare_redo(struct node_context *ctx,
     /* After a kill the names may be in the page cache only. A power failure would then take the
      * staged snapshot away, after the old state has been deleted. */
     return snapshot_sync_names(ctx);
+}
+
+/* An installation deletes the applied index with the first row, and writes it with the last. */
+bool snapshot_may_abandon(struct node_context *ctx, group_id group)
+{
+    struct machine machine;
+    if (machine_init_with(&machine, ctx->engine, group, &ctx->shared) != Q_OK) {
+        return false;
+    }
+    const bool has_state = machine.meta.applied_index > 0;
+    machine_deinit(&machine);
+    return has_state;
+}
+
+void snapshot_note_damage(group_id group, const char *path, int err)
+{
+    log_event(LOG_WARN, "snapshot_damaged", "group=%u file=%s reason=\"%s\"", group, path,
+              err_text(err));
 }

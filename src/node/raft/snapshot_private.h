@@ -90,6 +90,8 @@ enum snapshot_need snapshot_need_of(const struct replica *replica,
                                     raft_index index);
 /* Stops the replica from using its state. */
 void installation_begin(struct replica *replica, raft_index index, raft_term index_term);
+/* Lets the replica go on with its old state, which must be untouched. */
+void installation_cancel(struct groups *groups);
 /* Call once all rows are in the engine, until it returns true: then they are persistent, and the
  * replica runs on them. A failure stops the node. */
 bool installation_complete(struct groups *groups);
@@ -99,6 +101,10 @@ int snapshot_prepare_redo(struct node_context *ctx,
                           group_id group,
                           raft_index index,
                           bool *out_is_newer);
+/* At a start: whether the group has a whole state, and so can do without its staged snapshot. */
+bool snapshot_may_abandon(struct node_context *ctx, group_id group);
+/* Logs that a staged file has failed its verification. */
+void snapshot_note_damage(group_id group, const char *path, int err);
 
 /* snapshot_receive_legacy.c */
 void legacy_receive_tick(struct groups *groups);

@@ -86,7 +86,7 @@ static void acknowledge(struct groups *groups, struct snapshot_reply reply)
     reply.id = incoming->at.id;
     reply.round = incoming->round;
     reply.next = incoming->at.sequence;
-    reply.durable = staging_status(groups->snapshots->staging).durable;
+    reply.durable = 0; /* Any part may turn out damaged, so the sender must keep its position. */
     reply.room = incoming->room_told;
     reply.index = incoming->at.index;
     send_reply(groups, incoming->at.from, &reply);
@@ -123,13 +123,17 @@ enum snapshot_failure snapshot_note_refusal(struct groups *groups,
 }
 
 /* The old state is still untouched, so a replica that stood still for the last chunk goes on. */
+static void reopen_stream(struct groups *groups)
+{
+    if (groups->snapshots->incoming.is_complete) {
+        groups->snapshots->incoming.is_complete = false;
+        installation_cancel(groups);
+    }
+}
+
 static void refuse_stream(struct groups *groups, int err)
 {
-    struct installation *installation = &groups->snapshots->installation;
-    if (installation->replica != NULL && groups->snapshots->incoming.is_complete) {
-        replica_touch(installation->replica);
-        *installation = (struct installation){0};
-    }
+    reopen_stream(groups);
     const struct snapshot_transfer attempt = transfer_of(groups);
     const enum snapshot_failure failure = snapshot_note_refusal(groups, &attempt, err);
     acknowledge(groups,
@@ -369,7 +373,9 @@ void snapshot_receive_tick(struct groups *groups)
     if (!staging_status(snapshots->staging).is_busy) {
         return;
     }
-    staging_poll(snapshots->staging);
+    if (staging_poll(snapshots->staging, &snapshots->incoming.at)) {
+        reopen_stream(groups); /* The reply to the sender's next message makes it go back. */
+    }
     const struct staging_status status = staging_status(snapshots->staging);
     if (snapshots->incoming.at.index == 0) {
         return;

@@ -2,7 +2,7 @@
  * that releases up to 0.3.0 can install after a rollback. Later clusters send group 0 this way
  * while snapshot_receive.c is busy with a shard.
  *
- *   chunks -> snapshots/incoming --(complete, checksum right, synced)--> rename snapshots/install
+ *   chunks -> snapshots/incoming --(complete, synced, read back)--> rename snapshots/install
  *   install: delete the group's range, write its records in batches, META (applied index) last;
  *   flush; only when the engine shows the index as persisted: reset the log, tell raft, remove
  * file.
@@ -32,6 +32,7 @@
 
 enum receive_phase {
     RECEIVE_CHUNKS,
+    RECEIVE_VERIFY,  /* The file is complete, and is read back in slices. */
     RECEIVE_CLEAR,   /* The old rows are to be deleted. */
     RECEIVE_INSTALL, /* Writing records into the engine. */
     RECEIVE_META,    /* Only the applied index is missing. */
@@ -139,6 +140,17 @@ static void send_ack(const struct replica *replica,
     Q_CHECK(!w.failed);
     buf_added(out, writer_size(&w));
     links_send_end(groups->links, to);
+}
+
+/* Refuses the stream `id`, and discards what is staged. */
+static void give_up(struct replica *replica, node_id from, uint64_t id, raft_index index, int err)
+{
+    const struct snapshot_transfer attempt = {
+        .group = replica->group, .from = from, .to = replica->ctx->self, .index = index};
+    (void)snapshot_note_refusal(replica->groups, &attempt,
+                                err); /* The reply has no field for it. */
+    send_ack(replica, from, id, 0, SNAPSHOT_REFUSED);
+    discard(replica->groups);
 }
 
 /* ---- installation ---- */
@@ -286,6 +298,68 @@ static void rewind_file(struct legacy_receiver *receiver)
     receiver->offset = FILE_HEADER;
 }
 
+static int read_header(struct node_context *ctx, struct legacy_receiver *receiver)
+{
+    uint8_t header[FILE_HEADER];
+    size_t got = 0;
+    const int err = read_file(ctx, receiver, 0, header, sizeof header, &got);
+    if (err != Q_OK) {
+        return err;
+    }
+    struct reader r = reader_of(bytes_of(header, got));
+    const uint64_t magic = read_u64(&r);
+    receiver->index = read_u64(&r);
+    receiver->index_term = read_u64(&r);
+    const uint64_t group = read_u64(&r);
+    receiver->group = (group_id)group;
+    const uint64_t checksum = read_u64(&r);
+    rewind_file(receiver);
+    const bool is_ours = !r.failed && magic == FILE_MAGIC && group <= UINT32_MAX;
+    return is_ours && checksum == receiver->file_checksum ? Q_OK : Q_ECORRUPT;
+}
+
+/* The bytes to read in one turn: a millisecond's worth of the background rate. */
+static size_t slice_size(const struct node_context *ctx)
+{
+    const uint64_t rate = ctx->options.background_rate;
+    return rate > 0 ? min_u64(rate / 1000 + 1, BYTES_PER_TURN) : BYTES_PER_TURN;
+}
+
+/* Checks about `limit` more bytes of pieces; *out_done when that was the end of the file. */
+static int verify_some(struct node_context *ctx,
+                       struct legacy_receiver *receiver,
+                       uint64_t limit,
+                       bool *out_done)
+{
+    const uint64_t start = receiver->offset;
+    int err = Q_OK;
+    *out_done = false;
+    while (err == Q_OK && !*out_done && receiver->offset - start < limit) {
+        err = read_piece(ctx, receiver, out_done);
+        buf_clear(&receiver->rest);
+    }
+    return err;
+}
+
+/* Commits the file for installation once all of it has been read back. */
+static void verify_step(struct groups *groups, struct legacy_receiver *receiver)
+{
+    struct node_context *ctx = groups->ctx;
+    bool is_done = false;
+    int err = verify_some(ctx, receiver, slice_size(ctx), &is_done);
+    if (err != Q_OK) {
+        snapshot_note_damage(receiver->group, PATH_INCOMING, err);
+    } else if (is_done) {
+        err = ctx->files->rename(ctx->files->context, PATH_INCOMING, PATH_INSTALL);
+        err = err == Q_OK ? snapshot_sync_names(ctx) : err;
+        receiver->phase = RECEIVE_CLEAR;
+    }
+    if (err != Q_OK) {
+        installation_cancel(groups);
+        give_up(receiver->replica, receiver->from, receiver->id, receiver->index, err);
+    }
+}
+
 static int install_begin(struct node_context *ctx, struct legacy_receiver *receiver)
 {
     receiver->phase = RECEIVE_INSTALL;
@@ -307,10 +381,8 @@ static int install_step(struct node_context *ctx, struct legacy_receiver *receiv
     }
     /* As little as one piece a turn, so that other groups are served in between; but every turn:
      * the leader has to keep its log until this is done. */
-    const uint64_t rate = ctx->options.background_rate;
-    const size_t slice = rate > 0 ? min_u64(rate / 1000 + 1, BYTES_PER_TURN) : BYTES_PER_TURN;
     bool done = false;
-    const int err = install_some(ctx, receiver, slice, &done);
+    const int err = install_some(ctx, receiver, slice_size(ctx), &done);
     if (err == Q_OK && done) {
         receiver->phase = RECEIVE_META;
     }
@@ -324,7 +396,9 @@ void legacy_receive_tick(struct groups *groups)
         return;
     }
     int err = Q_OK;
-    if (receiver->phase != RECEIVE_PERSIST) {
+    if (receiver->phase == RECEIVE_VERIFY) {
+        verify_step(groups, receiver);
+    } else if (receiver->phase != RECEIVE_PERSIST) {
         err = disk_is_stalled(groups) ? Q_OK : install_step(groups->ctx, receiver);
     } else if (installation_complete(groups)) {
         send_ack(receiver->replica, receiver->from, receiver->id, receiver->next_sequence,
@@ -389,14 +463,11 @@ static int receive_complete(struct groups *groups)
     receiver->file_size = receiver->offset;
     int err = files->sync(files->context, receiver->file);
     if (err == Q_OK) {
-        err = files->rename(files->context, PATH_INCOMING, PATH_INSTALL);
-    }
-    if (err == Q_OK) {
-        err = snapshot_sync_names(groups->ctx);
+        err = read_header(groups->ctx, receiver);
     }
     if (err == Q_OK) {
         installation_begin(receiver->replica, receiver->index, receiver->index_term);
-        receiver->phase = RECEIVE_CLEAR;
+        receiver->phase = RECEIVE_VERIFY;
     }
     return err;
 }
@@ -467,20 +538,6 @@ static bool must_wait(const struct replica *replica, node_id from)
             groups->ctx->now_ms < receiver->heard_at_ms + PATIENCE_MS);
 }
 
-/* Nothing can be done with the stream. */
-static void give_up(struct replica *replica,
-                    node_id from,
-                    const struct snapshot_chunk *chunk,
-                    int err)
-{
-    const struct snapshot_transfer attempt = {
-        .group = replica->group, .from = from, .to = replica->ctx->self, .index = chunk->index};
-    (void)snapshot_note_refusal(replica->groups, &attempt,
-                                err); /* The reply has no field for it. */
-    send_ack(replica, from, chunk->id, 0, SNAPSHOT_REFUSED);
-    discard(replica->groups);
-}
-
 void snapshot_receive_chunk(struct replica *replica,
                             node_id from,
                             const struct snapshot_chunk *chunk)
@@ -536,53 +593,28 @@ void snapshot_receive_chunk(struct replica *replica,
                  SNAPSHOT_CONTINUE);
         return;
     }
-    give_up(replica, from, chunk, err);
+    give_up(replica, from, chunk->id, chunk->index, err);
 }
 
 /* ---- start ---- */
 
-static int read_header(struct node_context *ctx, struct legacy_receiver *receiver)
-{
-    uint8_t header[FILE_HEADER];
-    size_t got = 0;
-    const int err = read_file(ctx, receiver, 0, header, sizeof header, &got);
-    if (err != Q_OK) {
-        return err;
-    }
-    struct reader r = reader_of(bytes_of(header, got));
-    const uint64_t magic = read_u64(&r);
-    receiver->index = read_u64(&r);
-    receiver->index_term = read_u64(&r);
-    const uint64_t group = read_u64(&r);
-    receiver->group = (group_id)group;
-    const uint64_t checksum = read_u64(&r);
-    rewind_file(receiver);
-    const bool is_ours = !r.failed && magic == FILE_MAGIC && group <= UINT32_MAX;
-    return is_ours && checksum == receiver->file_checksum ? Q_OK : Q_ECORRUPT;
-}
-
-/* Reads the whole file before anything is done by it. */
-static int verify_file(struct node_context *ctx, struct legacy_receiver *receiver)
-{
-    int err = read_header(ctx, receiver);
-    bool is_last = false;
-    while (err == Q_OK && !is_last) {
-        err = read_piece(ctx, receiver, &is_last);
-        buf_clear(&receiver->rest);
-    }
-    return err;
-}
-
-/* Replaces the state by the staged one, unless that is older. */
+/* Replaces the state by the staged one, unless that is older or damaged. */
 static int install_all(struct node_context *ctx, struct legacy_receiver *receiver)
 {
+    bool done = false;
+    int err = verify_some(ctx, receiver, UINT64_MAX, &done);
+    if (err == Q_ECORRUPT && snapshot_may_abandon(ctx, receiver->group)) {
+        snapshot_note_damage(receiver->group, PATH_INSTALL, err);
+        return ctx->engine->ops->flush(ctx->engine, true);
+    }
     bool is_newer = false;
-    int err = snapshot_prepare_redo(ctx, receiver->group, receiver->index, &is_newer);
+    err =
+        err != Q_OK ? err : snapshot_prepare_redo(ctx, receiver->group, receiver->index, &is_newer);
     if (err != Q_OK || !is_newer) {
         return err;
     }
     err = install_begin(ctx, receiver);
-    bool done = false;
+    done = false;
     while (err == Q_OK && !done) {
         err = install_some(ctx, receiver, BYTES_PER_TURN, &done);
     }
@@ -609,7 +641,7 @@ int legacy_recover(struct node_context *ctx)
         err = files->size(files->context, receiver->file, &receiver->file_size);
     }
     if (err == Q_OK) {
-        err = verify_file(ctx, receiver);
+        err = read_header(ctx, receiver);
     }
     if (err == Q_OK) {
         err = install_all(ctx, receiver);

@@ -10,7 +10,14 @@
 
 #include <stdio.h>
 
-#define PROGRESS_SIZE 72
+/* Enough for over 100 TB in parts of 64 MiB. */
+#define PROGRESS_SIZE_MAX ((size_t)64 * 1024 * 1024)
+/* Format 1 has no hashes. */
+#define PROGRESS_FORMAT 2
+/* A job verifies parts of about this size in all, because a node that stops must wait for it. */
+#define VERIFY_SIZE ((uint64_t)16 * 1024 * 1024)
+/* After this many damaged parts a stream fails, so that its sender backs off and reports it. */
+#define REWINDS_MAX 3
 /* A job takes about this many bytes of rows, so that the buffer empties in steps. */
 #define JOB_SIZE ((size_t)2 * 1024 * 1024)
 /* A job for each chunk would cost more than its rows, so chunks wait for this size or time. */
@@ -19,9 +26,10 @@
 
 static const uint8_t MAGIC[8] = {'Q', 'U', 'O', 'R', 'S', 'N', 'P', '4'};
 static const struct whole_file PROGRESS_FILE = {INGEST_DIRECTORY "/progress",
-                                                INGEST_DIRECTORY "/new", MAGIC, 1, PROGRESS_SIZE};
+                                                INGEST_DIRECTORY "/new", MAGIC, PROGRESS_FORMAT,
+                                                PROGRESS_SIZE_MAX};
 static const struct whole_file INGEST_FILE = {INGEST_DIRECTORY "/ingest", INGEST_DIRECTORY "/new",
-                                              MAGIC, 1, PROGRESS_SIZE};
+                                              MAGIC, 1, SNAPSHOT_PROGRESS_SIZE};
 
 struct queued_chunk {
     struct list link;
@@ -37,7 +45,10 @@ struct staging_job {
     struct files *files;
     struct ingester *ingester;
     struct list chunks; /* Owned. */
-    struct snapshot_progress stored;
+    struct snapshot_parts parts;
+    uint32_t verified_count; /* The parts from this one on are still to be verified. */
+    uint32_t rewind_count;
+    int damage; /* Why the last job has rewound `parts`; Q_OK = it has not. */
     bool has_open_part;
     bool is_committed; /* INGEST_FILE may exist. */
 };
@@ -55,64 +66,46 @@ struct staging {
 
 /* ---- files ---- */
 
-static int store_progress(struct files *files,
-                          const struct whole_file *kind,
-                          const struct snapshot_progress *progress)
+/* Writes PROGRESS_FILE or INGEST_FILE durably. */
+static int store_record(const struct staging_job *job, const struct whole_file *kind)
 {
-    uint8_t body[PROGRESS_SIZE];
-    struct writer w = writer_of(body, sizeof body);
-    write_u32(&w, progress->group);
-    write_u32(&w, progress->from);
-    write_u64(&w, progress->from_incarnation);
-    write_u64(&w, progress->id);
-    write_u64(&w, progress->index);
-    write_u64(&w, progress->index_term);
-    write_u32(&w, progress->sequence);
-    write_u32(&w, progress->part_count);
-    write_u64(&w, progress->size);
-    write_u64(&w, progress->checksum);
-    write_u64(&w, progress->spent_ms);
-    Q_CHECK(!w.failed && writer_size(&w) == sizeof body);
-    const int err = whole_file_store(kind, files, bytes_of(body, sizeof body));
-    return err == Q_OK ? files->sync_directory(files->context, INGEST_DIRECTORY) : err;
+    struct buf body = {0};
+    if (kind == &PROGRESS_FILE) {
+        snapshot_parts_append(&body, &job->parts);
+    } else {
+        snapshot_progress_append(&body, &job->parts.end);
+    }
+    const int err = whole_file_store(kind, job->files, buf_bytes(&body));
+    buf_deinit(&body);
+    return err == Q_OK ? job->files->sync_directory(job->files->context, INGEST_DIRECTORY) : err;
 }
 
-static int load_progress(struct files *files,
-                         const struct whole_file *kind,
-                         struct snapshot_progress *out_progress)
+static int load_ingest(struct files *files, struct snapshot_progress *out_end)
 {
     struct buf body = {0};
     uint16_t version = 0;
-    const int err = whole_file_load(kind, files, &body, &version);
+    const int err = whole_file_load(&INGEST_FILE, files, &body, &version);
     struct reader r = reader_of(buf_bytes(&body));
-    out_progress->group = read_u32(&r);
-    out_progress->from = read_u32(&r);
-    out_progress->from_incarnation = read_u64(&r);
-    out_progress->id = read_u64(&r);
-    out_progress->index = read_u64(&r);
-    out_progress->index_term = read_u64(&r);
-    out_progress->sequence = read_u32(&r);
-    out_progress->part_count = read_u32(&r);
-    out_progress->size = read_u64(&r);
-    out_progress->checksum = read_u64(&r);
-    out_progress->spent_ms = read_u64(&r);
-    const bool is_valid = reader_is_done(&r) && out_progress->part_count > 0;
+    *out_end = snapshot_progress_read(&r);
+    const bool is_valid = reader_is_done(&r) && out_end->part_count > 0;
     buf_deinit(&body);
     return err == Q_OK && !is_valid ? Q_ECORRUPT : err;
 }
 
-static bool has_parts(const struct files *files, uint32_t count)
+/* Q_ENOTFOUND also for the record of release 0.4.0, whose parts cannot be verified. */
+static int load_parts(struct staging_job *job)
 {
-    for (uint32_t i = 0; i < count; i++) {
-        char path[INGEST_PATH_SIZE];
-        (void)snprintf(path, sizeof path, INGEST_PART_PATH, i);
-        struct file *file = NULL;
-        if (files->open(files->context, path, false, &file) != Q_OK) {
-            return false;
-        }
-        files->close(files->context, file);
+    struct buf body = {0};
+    uint16_t version = 0;
+    snapshot_parts_clear(&job->parts);
+    int err = whole_file_load(&PROGRESS_FILE, job->files, &body, &version);
+    if (err == Q_OK && version < PROGRESS_FORMAT) {
+        err = Q_ENOTFOUND;
+    } else if (err == Q_OK && !snapshot_parts_read(buf_bytes(&body), &job->parts)) {
+        err = Q_ECORRUPT;
     }
-    return true;
+    buf_deinit(&body);
+    return err;
 }
 
 static int remove_file(const struct files *files, const char *path)
@@ -146,7 +139,10 @@ static int run_reset(void *argument)
     job->ingester->abandon_part(job->ingester);
     job->has_open_part = false;
     job->is_committed = false;
-    job->stored = (struct snapshot_progress){0};
+    job->verified_count = 0;
+    job->rewind_count = 0;
+    job->damage = Q_OK;
+    snapshot_parts_clear(&job->parts);
     int err = files->make_directory(files->context, INGEST_DIRECTORY);
     err = err == Q_OK ? remove_file(files, INGEST_FILE.path) : err;
     err = err == Q_OK ? remove_file(files, PROGRESS_FILE.path) : err;
@@ -158,7 +154,7 @@ static int run_reset(void *argument)
 static int write_rows(struct staging_job *job, group_id group, struct bytes rows)
 {
     struct ingester *ingester = job->ingester;
-    int err = job->has_open_part ? Q_OK : ingester->begin_part(ingester, job->stored.part_count);
+    int err = job->has_open_part ? Q_OK : ingester->begin_part(ingester, job->parts.end.part_count);
     job->has_open_part = true;
     struct reader r = reader_of(rows);
     while (err == Q_OK && reader_left(&r) > 0) {
@@ -178,13 +174,36 @@ static int end_part(struct staging_job *job, const struct queued_chunk *chunk)
     if (err == Q_OK) {
         err = job->files->sync_directory(job->files->context, INGEST_DIRECTORY);
     }
+    uint64_t hash = 0;
+    err = err == Q_OK ? snapshot_part_hash(job->files, job->parts.end.part_count, &hash) : err;
     if (err != Q_OK) {
         return err;
     }
-    job->is_committed = chunk->kind == SNAPSHOT_DATA_LAST;
-    job->stored = chunk->after;
-    return store_progress(job->files, job->is_committed ? &INGEST_FILE : &PROGRESS_FILE,
-                          &job->stored);
+    snapshot_parts_add(&job->parts, &chunk->after, hash);
+    job->parts.is_complete = chunk->kind == SNAPSHOT_DATA_LAST;
+    job->verified_count = job->parts.is_complete ? 0 : job->parts.end.part_count;
+    return store_record(job, &PROGRESS_FILE);
+}
+
+/* Verifies the next parts, and commits the snapshot after its last one. */
+static int run_verify(void *argument)
+{
+    struct staging_job *job = argument;
+    struct snapshot_parts *parts = &job->parts;
+    const uint64_t until = parts->items[job->verified_count].size + VERIFY_SIZE;
+    for (; job->verified_count < parts->end.part_count; job->verified_count++) {
+        if (parts->items[job->verified_count].size >= until) {
+            return Q_OK;
+        }
+        job->damage = snapshot_part_verify(job->files, parts, job->verified_count);
+        if (job->damage != Q_OK) {
+            snapshot_parts_rewind(parts, job->verified_count);
+            return ++job->rewind_count > REWINDS_MAX ? job->damage
+                                                     : store_record(job, &PROGRESS_FILE);
+        }
+    }
+    job->is_committed = parts->is_complete;
+    return job->is_committed ? store_record(job, &INGEST_FILE) : Q_OK;
 }
 
 static int run_write(void *argument)
@@ -210,10 +229,10 @@ static int run_ingest(void *argument)
     struct staging_job *job = argument;
     struct storage_key from;
     struct storage_key to;
-    storage_key_space(&from, job->stored.group, SPACE_META);
-    storage_key_space(&to, job->stored.group, SPACE_END);
+    storage_key_space(&from, job->parts.end.group, SPACE_META);
+    storage_key_space(&to, job->parts.end.group, SPACE_END);
     return job->ingester->ingest(job->ingester, storage_key_bytes(&from), storage_key_bytes(&to),
-                                 job->stored.part_count);
+                                 job->parts.end.part_count);
 }
 
 /* ---- the node's thread ---- */
@@ -222,8 +241,8 @@ static int clear_rows(struct staging *staging, bool wait)
 {
     struct storage_key from;
     struct storage_key to;
-    storage_key_space(&from, staging->job.stored.group, SPACE_META);
-    storage_key_space(&to, staging->job.stored.group, SPACE_END);
+    storage_key_space(&from, staging->job.parts.end.group, SPACE_META);
+    storage_key_space(&to, staging->job.parts.end.group, SPACE_END);
     return staging->ingester->clear(staging->ingester, storage_key_bytes(&from),
                                     storage_key_bytes(&to), wait);
 }
@@ -272,7 +291,6 @@ static void finish_job(struct staging *staging, enum flusher_need need)
         return; /* The job was for a stream that has been discarded. */
     }
     status->failure = result;
-    status->durable = result == Q_OK ? staging->job.stored.sequence : status->durable;
     if (status->phase == STAGING_INGESTING) {
         staging->ingester->reopen(staging->ingester);
         status->phase = STAGING_INGESTED;
@@ -281,16 +299,51 @@ static void finish_job(struct staging *staging, enum flusher_need need)
     }
 }
 
-/* Installs the parts that INGEST_FILE describes, unless the engine has them already. */
-static int install_again(struct staging *staging)
+static void note_damaged_part(group_id group, uint32_t number, int err)
+{
+    char path[INGEST_PATH_SIZE];
+    (void)snprintf(path, sizeof path, INGEST_PART_PATH, number);
+    snapshot_note_damage(group, path, err);
+}
+
+/* ---- a start ---- */
+
+/* Q_ENOTFOUND: the parts have no hashes. */
+static int verify_committed(struct staging_job *job, const struct snapshot_progress *end)
+{
+    int err = load_parts(job);
+    if (err == Q_OK && (!job->parts.is_complete || job->parts.end.index != end->index)) {
+        return Q_ECORRUPT;
+    }
+    for (uint32_t i = 0; err == Q_OK && i < job->parts.end.part_count; i++) {
+        if (job->ingester->restore_part != NULL) {
+            err = job->ingester->restore_part(job->ingester, i);
+        }
+        err = err == Q_OK ? snapshot_part_verify(job->files, &job->parts, i) : err;
+    }
+    return err;
+}
+
+/* Installs the parts that INGEST_FILE describes, unless the engine has them already. Q_ENOTFOUND:
+ * they could not be verified, so that file was removed and the old state stays. */
+static int install_again(struct staging *staging, const struct snapshot_progress *end)
 {
     struct node_context *ctx = staging->ctx;
-    const struct snapshot_progress *stored = &staging->job.stored;
     bool is_newer = false;
-    int err = snapshot_prepare_redo(ctx, stored->group, stored->index, &is_newer);
+    int err = snapshot_prepare_redo(ctx, end->group, end->index, &is_newer);
     if (err != Q_OK || !is_newer) {
         return err;
     }
+    err = verify_committed(&staging->job, end);
+    if ((err == Q_ECORRUPT || err == Q_ENOTFOUND) && snapshot_may_abandon(ctx, end->group)) {
+        err = remove_file(ctx->files, INGEST_FILE.path);
+        err = err == Q_OK ? snapshot_sync_names(ctx) : err;
+        return err == Q_OK ? Q_ENOTFOUND : err;
+    }
+    if (err != Q_OK && err != Q_ENOTFOUND) {
+        return err;
+    }
+    staging->job.parts.end = *end;
     err = clear_rows(staging, true);
     err = err == Q_OK ? run_ingest(&staging->job) : err;
     staging->ingester->reopen(staging->ingester);
@@ -323,6 +376,7 @@ void staging_free(struct staging *staging)
     if (ingester != staging->ctx->engine->ingester) {
         ingester->destroy(ingester);
     }
+    snapshot_parts_clear(&staging->job.parts);
     heap_free(staging);
 }
 
@@ -331,15 +385,18 @@ int staging_recover(struct staging *staging, struct snapshot_progress *out_progr
     struct staging_job *job = &staging->job;
     struct files *files = job->files;
     *out_progress = (struct snapshot_progress){0};
-    int err = load_progress(files, &INGEST_FILE, &job->stored);
+    struct snapshot_progress end;
+    int err = load_ingest(files, &end);
+    err = err == Q_OK ? install_again(staging, &end) : err;
     if (err != Q_ENOTFOUND) {
-        err = err == Q_OK ? install_again(staging) : err;
         return err == Q_OK ? run_reset(job) : err;
     }
-    if (load_progress(files, &PROGRESS_FILE, &job->stored) == Q_OK &&
-        has_parts(files, job->stored.part_count)) {
-        *out_progress = job->stored;
-        staging->status.durable = job->stored.sequence;
+    if (load_parts(job) == Q_OK) {
+        if (job->parts.is_complete) {
+            /* Only the arrival of the last chunk begins an installation. */
+            snapshot_parts_rewind(&job->parts, job->parts.end.part_count - 1);
+        }
+        *out_progress = job->parts.end;
         return Q_OK;
     }
     /* If listing fails, leftovers stay until the next snapshot. */
@@ -382,16 +439,25 @@ void staging_add(struct staging *staging,
     list_append(&staging->queue, &queued->link);
 }
 
-void staging_poll(struct staging *staging)
+bool staging_poll(struct staging *staging, struct snapshot_progress *out_position)
 {
+    struct staging_job *job = &staging->job;
     struct staging_status *status = &staging->status;
     finish_job(staging, FLUSHER_ANY_TIME);
     if (staging->is_running || status->failure != Q_OK) {
-        return;
+        return false;
     }
     if (staging->wants_reset) {
         staging->wants_reset = false;
         start_job(staging, run_reset);
+    } else if (job->damage != Q_OK) {
+        note_damaged_part(job->parts.end.group, job->parts.end.part_count, job->damage);
+        job->damage = Q_OK;
+        free_chunks(staging, &staging->queue);
+        *out_position = job->parts.end;
+        return true;
+    } else if (job->verified_count < job->parts.end.part_count) {
+        start_job(staging, run_verify);
     } else if (!list_is_empty(&staging->queue) && staging->ctx->now_ms >= staging->write_at_ms) {
         start_write(staging);
     } else if (status->phase == STAGING_CLEARING) {
@@ -402,6 +468,7 @@ void staging_poll(struct staging *staging)
             start_job(staging, run_ingest);
         }
     }
+    return false;
 }
 
 uint64_t staging_deadline(const struct staging *staging)

@@ -264,7 +264,7 @@ static void show(const struct directory *directory, const char *path, size_t at,
 static void expect_a_clear_error(const struct directory *directory, const char *path, size_t at)
 {
     const char *error = directory->f.error;
-    const char *name = strstr(path, "snapshots/part-") != NULL ? "snapshots/ingest" : path;
+    const char *name = strstr(path, "snapshots/") != NULL ? "snapshots/ingest" : path;
     const bool names_it = strstr(error, name) != NULL || strstr(error, "wal/ goes on") != NULL;
     const bool is_clear = names_it && strstr(error, "leave this node stopped") != NULL;
     if (!is_clear) {

@@ -57,7 +57,7 @@ static void scene_open_of(struct scene *scene, node_id count)
     world->options.log_keep_bytes = (uint64_t)64 * 1024;
     write_keys(world, scene->leader, 0, 3);
     world_run_for(world, 200);
-    world_crash(world, scene->lagging, 0);
+    world_crash(world, scene->lagging, SIZE_MAX);
     write_keys(world, scene->leader, 3, KEYS - 3);
     world_run_for(world, 500);
     REQUIRE(node_raft(world->places[scene->leader].node->groups, GROUP_FIRST)->log.start_index >
@@ -670,6 +670,70 @@ TEST(a_refusal_for_space_costs_no_chunk_backs_off_and_rests_on_the_true_size)
     expect_sent_once(&scene, &traffic);
 }
 
+/* ---- damaged staging files ---- */
+
+static void damage(struct scene *scene, const char *name, bool truncates)
+{
+    const struct files *files = groups_at(scene, scene->lagging)->ctx->files;
+    struct file *file = NULL;
+    REQUIRE(files->open(files->context, name, false, &file) == Q_OK);
+    REQUIRE((truncates ? files->truncate(files->context, file, 60)
+                       : files->write(files->context, file, 60, bytes_of_text("rot"))) == Q_OK);
+    files->close(files->context, file);
+}
+
+TEST(a_damaged_part_is_fetched_again_but_not_the_parts_before_it)
+{
+    for (int i = 0; i < 4; i++) {
+        struct scene scene;
+        struct traffic traffic;
+        open_half_sent(&scene, &traffic);
+        damage(&scene, "snapshots/part-5", i % 2 == 1);
+        if (i >= 2) {
+            world_crash(&scene.world, scene.lagging, 0);
+            world_start(&scene.world, scene.lagging);
+        }
+        traffic.stop_at = 0;
+        expect_caught_up(&scene);
+        EXPECT(traffic.size > traffic.announced && traffic.size < traffic.announced * 17 / 10);
+        world_close(&scene.world);
+    }
+}
+
+TEST(a_disk_that_keeps_damaging_snapshots_is_reported_and_keeps_its_old_state)
+{
+    struct scene scene;
+    scene_open(&scene);
+    world_start(&scene.world, scene.lagging);
+    const struct groups *groups = groups_at(&scene, scene.lagging);
+    const struct transfer_record *record = NULL;
+    for (int i = 0; record == NULL || record->transfer.failure != SNAPSHOT_FAILURE_CORRUPT; i++) {
+        const char *name = is_legacy ? "snapshots/incoming" : "snapshots/part-0";
+        if (exists(&scene, name)) {
+            damage(&scene, name, false);
+        }
+        world_step(&scene.world);
+        EXPECT(i < 10000 && !is_staged(&scene));
+        record = transfer_find(groups, GROUP_FIRST, scene.lagging);
+    }
+    expect_caught_up(&scene);
+    world_close(&scene.world);
+}
+
+TEST(a_start_keeps_the_old_state_if_the_committed_snapshot_is_damaged)
+{
+    struct scene scene;
+    scene_open(&scene);
+    world_start(&scene.world, scene.lagging);
+    run_to_installation(&scene);
+    damage(&scene, is_legacy ? "snapshots/install" : "snapshots/part-1", false);
+    world_crash(&scene.world, scene.lagging, 0);
+    world_start(&scene.world, scene.lagging);
+    EXPECT(raft_at(&scene, scene.lagging)->applied_index < 50 && !is_staged(&scene));
+    expect_caught_up(&scene);
+    world_close(&scene.world);
+}
+
 TEST(the_protocol_of_older_releases_survives_the_same_faults)
 {
     is_legacy = true;
@@ -681,6 +745,8 @@ TEST(the_protocol_of_older_releases_survives_the_same_faults)
     a_new_node_whose_log_was_slow_can_start_after_a_crash_in_the_installation(state_);
     a_leader_that_steps_down_stops_a_stream_that_has_not_arrived(state_);
     a_leader_that_is_gone_leaves_no_half_snapshot(state_);
+    a_disk_that_keeps_damaging_snapshots_is_reported_and_keeps_its_old_state(state_);
+    a_start_keeps_the_old_state_if_the_committed_snapshot_is_damaged(state_);
     is_legacy = false;
 }
 
@@ -704,4 +770,7 @@ TEST_MAIN(CASE(a_follower_behind_the_log_gets_a_snapshot),
           CASE(a_transfer_outlasts_a_change_of_leader_under_writes),
           CASE(a_transfer_that_is_given_up_is_reported_and_frees_log_and_disk),
           CASE(a_refusal_for_space_costs_no_chunk_backs_off_and_rests_on_the_true_size),
+          CASE(a_damaged_part_is_fetched_again_but_not_the_parts_before_it),
+          CASE(a_disk_that_keeps_damaging_snapshots_is_reported_and_keeps_its_old_state),
+          CASE(a_start_keeps_the_old_state_if_the_committed_snapshot_is_damaged),
           CASE(the_protocol_of_older_releases_survives_the_same_faults))
