@@ -52,6 +52,8 @@ replicas      the replica manager with full replication and consistent hashing, 
     tests/bench/replicas.py chart quorate
 restart       start-up time with 1,000,000 keys, and when lagging in 300 shards
     tests/bench/restart.py test quorate tools
+rolling       longest wait of the other nodes' clients in 20 restarts under expensive writes
+    tests/bench/rolling.py test quorate
 scale         traffic between 10, 30 and 100 nodes, in simulated time
     build/release/tools/scale test tools
 scaling       large scripts and commands at two sizes; fails unless the cost is linear

@@ -86,11 +86,14 @@ static struct vector newest_writes(const struct world *world)
     return writes;
 }
 
-/* A replica is behind once a write has missed it for a second, so no node can know that while the
- * unpaced load is only beginning to outrun the links. */
+/* At level `one` no link limits the writers, so they can queue more than a request timeout's worth
+ * before any report could tell of it. */
 static bool is_load_beginning(const struct world *world)
 {
-    return world->now_us < world->catch_up.audit.load_began_us + NOTICE_US;
+    const struct cluster_keyspace *bulk =
+        cluster_map_keyspace_by_number(world->maps.map, BULK_DATABASE);
+    return world->options.bulk_leaderless && bulk->level == CLUSTER_LEVEL_ONE &&
+           world->now_us < world->catch_up.audit.load_began_us + NOTICE_US;
 }
 
 /* A claim is judged in hindsight. A replica that still lacks what was committed then, a request

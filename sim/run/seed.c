@@ -2,6 +2,7 @@
 
 #include "sim/audit/heap_count.h"
 #include "sim/dialect/run.h"
+#include "sim/fault/apply_backlog.h"
 #include "sim/fault/departures.h"
 #include "sim/fault/disk_pressure.h"
 #include "sim/fault/empty_restarts.h"
@@ -20,7 +21,7 @@
 static void (*const SCENARIOS[])(uint64_t seed, struct violation *violation) = {
     split_brain_judge, refounding_judge,    new_addresses_judge, empty_restarts_judge,
     departures_judge,  disk_pressure_judge, leader_zones_judge,  spreading_damage_judge,
-    large_reads_judge, small_disks_judge,
+    large_reads_judge, small_disks_judge,   apply_backlog_judge,
 };
 
 static void run_operator(const struct sim_options *options, struct violation *violation)

@@ -206,7 +206,7 @@ void raft_step_down_if_removed(struct raft *raft)
         raft->configuration_index > raft->commit_index) {
         return;
     }
-    const node_id successor = raft_best_successor(raft);
+    const node_id successor = raft_best_successor(raft, false);
     if (successor != NODE_NONE) {
         raft_send_timeout_now(raft, successor);
     }

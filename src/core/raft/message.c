@@ -2,10 +2,10 @@
  *
  *   kind 1 | flags 1 | from 4 | to 4 | term 8 | the fields of the kind, 8 each | APPEND: count 4
  *
- * Flags: bit 0 reject, bit 1 forced, bit 2 quiet, bit 3 released, bit 4 has `replicated`. Each kind
- * carries only the fields its row of the table names, `index` when released, and `replicated` with
- * bit 4, in the order of enum field; the others are zero after decoding. The entries of an APPEND
- * follow:
+ * Flags: bit 0 reject, bit 1 forced, bit 2 quiet, bit 3 released, bit 4 has `replicated`, bit 5 is
+ * a HEARTBEAT_REPLY with `index`. Each kind carries only the fields its row of the table names,
+ * `index` with bit 3 or 5, and `replicated` with bit 4, in the order of enum field; the others are
+ * zero after decoding. The entries of an APPEND follow:
  *
  *   term 8 | hlc 8 | kind 1 | size 4 | payload
  */
@@ -32,7 +32,8 @@ enum flag {
     FLAG_FORCED = 1 << 1,
     FLAG_QUIET = 1 << 2,
     FLAG_RELEASED = 1 << 3,
-    FLAG_REPLICATED = 1 << 4
+    FLAG_REPLICATED = 1 << 4,
+    FLAG_APPLIED = 1 << 5
 };
 
 struct layout {
@@ -53,7 +54,7 @@ static const struct layout layouts[] = {
                                FLAG_REJECT},
     [RAFT_MSG_HEARTBEAT] = {FIELD_COMMIT | FIELD_INDEX | FIELD_CONTEXT,
                             FLAG_QUIET | FLAG_REPLICATED},
-    [RAFT_MSG_HEARTBEAT_REPLY] = {FIELD_CONTEXT, FLAG_QUIET},
+    [RAFT_MSG_HEARTBEAT_REPLY] = {FIELD_CONTEXT, FLAG_QUIET | FLAG_APPLIED},
     [RAFT_MSG_TIMEOUT_NOW] = {0, FLAG_RELEASED},
 };
 #define KIND_END (sizeof layouts / sizeof layouts[0])
@@ -63,7 +64,8 @@ static const struct layout layouts[] = {
 
 static unsigned fields_of(enum raft_message_kind kind, unsigned flags)
 {
-    return layouts[kind].fields | ((flags & FLAG_RELEASED) != 0 ? FIELD_INDEX : 0U) |
+    return layouts[kind].fields |
+           ((flags & (FLAG_RELEASED | FLAG_APPLIED)) != 0 ? FIELD_INDEX : 0U) |
            ((flags & FLAG_REPLICATED) != 0 ? FIELD_REPLICATED : 0U);
 }
 
@@ -74,7 +76,8 @@ void raft_message_encode(const struct raft_message *message, struct writer *w)
     const unsigned flags =
         (message->reject ? FLAG_REJECT : 0U) | (message->forced ? FLAG_FORCED : 0U) |
         (message->quiet ? FLAG_QUIET : 0U) | (message->released ? FLAG_RELEASED : 0U) |
-        (message->replicated > 0 ? FLAG_REPLICATED : 0U);
+        (message->replicated > 0 ? FLAG_REPLICATED : 0U) |
+        (message->kind == RAFT_MSG_HEARTBEAT_REPLY && message->index > 0 ? FLAG_APPLIED : 0U);
     const unsigned fields = fields_of(message->kind, flags);
     Q_CHECK((flags & ~layouts[message->kind].flags) == 0);
     const uint64_t values[] = {
@@ -160,7 +163,7 @@ static bool read_message(struct reader *r, struct raft_message *out)
     if (m.kind == RAFT_MSG_APPEND) {
         m.entry_count = read_u32(r);
     }
-    if (r->failed || !message_is_sane(&m) ||
+    if (r->failed || !message_is_sane(&m) || ((flags & FLAG_APPLIED) != 0 && m.index == 0) ||
         (m.replicated > 0) != ((flags & FLAG_REPLICATED) != 0)) {
         return false;
     }

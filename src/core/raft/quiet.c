@@ -26,7 +26,8 @@ bool raft_may_be_quiet(const struct raft *raft)
     if (raft->role != RAFT_LEADER || !log_is_settled(raft) ||
         raft->applied_index != raft->commit_index || raft->commit_index < raft->term_start_index ||
         raft_configuration_is_joint(&raft->configuration) || raft->transfer_target != NODE_NONE ||
-        raft->read_context > raft->read_confirmed || raft->read_ready_pending) {
+        raft->read_context > raft->read_confirmed || raft->read_ready_pending ||
+        raft->has_applying_follower) {
         return false;
     }
     for (size_t i = 0; i < raft->progress_count; i++) {

@@ -139,6 +139,8 @@ struct raft {
     uint64_t kept_up_at_ms;
     enum raft_step_down step_down; /* Of its last leadership. */
     node_id transfer_target;
+    node_id preferred_successor; /* Set by the caller; NODE_NONE = the longest log decides. */
+    bool has_applying_follower;  /* Set by the caller: the group must not go quiet. */
     uint64_t transfer_deadline_ms;
     bool transfer_sent;
     bool was_voter;       /* Of the configuration before the entry at configuration_index. */

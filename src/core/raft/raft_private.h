@@ -134,8 +134,9 @@ void raft_transfer_clear(struct raft *raft);
 void raft_send_timeout_now(struct raft *raft, node_id to);
 /* The target may have caught up. */
 void raft_transfer_advance(struct raft *raft);
-/* The most caught-up voter heard from lately, other than this one; NODE_NONE when there is none. */
-node_id raft_best_successor(const struct raft *raft);
+/* A live voter: preferred_successor, or else the one with the longest log; NODE_NONE = none. Unless
+ * the leader `can_replicate` before it leaves, only a longest log can win the election. */
+node_id raft_best_successor(const struct raft *raft, bool can_replicate);
 /* Time-outs of a transfer and of a leader whose own log stands still. */
 void raft_transfer_tick(struct raft *raft);
 void raft_on_timeout_now(struct raft *raft, const struct raft_message *message);

@@ -59,8 +59,9 @@ int raft_transfer(struct raft *raft, uint64_t now_ms, node_id to)
     return Q_OK;
 }
 
-node_id raft_best_successor(const struct raft *raft)
+node_id raft_best_successor(const struct raft *raft, bool can_replicate)
 {
+    const struct raft_progress *preferred = NULL;
     const struct raft_progress *best = NULL;
     for (size_t i = 0; i < raft->progress_count; i++) {
         const struct raft_progress *progress = &raft->progress[i];
@@ -73,6 +74,10 @@ node_id raft_best_successor(const struct raft *raft)
         if (best == NULL || progress->match_index > best->match_index) {
             best = progress;
         }
+        preferred = progress->id == raft->preferred_successor ? progress : preferred;
+    }
+    if (preferred != NULL && (can_replicate || preferred->match_index == best->match_index)) {
+        return preferred->id;
     }
     return best == NULL ? NODE_NONE : best->id;
 }
@@ -130,7 +135,7 @@ void raft_transfer_tick(struct raft *raft)
     }
     if (stuck) {
         /* Heartbeats would go on while nothing commits (hashicorp/raft#503). */
-        const node_id successor = raft_best_successor(raft);
+        const node_id successor = raft_best_successor(raft, true);
         if (successor == NODE_NONE) {
             Q_MARK(RAFT_NO_SUCCESSOR);
             step_down(raft);

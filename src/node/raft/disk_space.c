@@ -8,6 +8,7 @@
 #include "node/links/peers.h"
 #include "node/raft/disk_intake.h"
 #include "node/raft/disk_private.h"
+#include "node/raft/follower_lag.h"
 #include "node/raft/groups.h"
 #include "node/raft/liveness.h"
 #include "node/raft/private.h"
@@ -326,6 +327,7 @@ static void hand_over(struct replica *replica)
         const node_id id = shard->replicas.nodes[(i + replica->group) % shard->replicas.count];
         const struct raft_progress *progress = raft_progress_of(raft, id);
         if (progress != NULL && progress->match_index >= raft->commit_index &&
+            (follower_is_ready(replica, id) || id == follower_best(replica)) &&
             node_disk_level(groups, id) == DISK_OK &&
             links_silent_ms(groups->links, id) < groups->ctx->options.election_min_ms) {
             replica_wake(replica);

@@ -3,6 +3,7 @@
 #include "base/mark.h"
 #include "node/context/context.h"
 #include "node/context/payload.h"
+#include "node/raft/follower_lag.h"
 #include "node/raft/groups.h"
 #include "node/raft/liveness.h"
 #include "node/raft/private.h"
@@ -39,17 +40,7 @@ static void resign(struct replica *replica)
     if (raft->role != RAFT_LEADER) {
         return;
     }
-    node_id best = NODE_NONE;
-    raft_index best_match = 0;
-    for (size_t i = 0; i < raft->progress_count; i++) {
-        const struct raft_progress *progress = &raft->progress[i];
-        if (progress->id != ctx->self && progress->recently_active &&
-            raft_configuration_keeps_voter(&raft->configuration, progress->id) &&
-            progress->match_index >= best_match) {
-            best = progress->id;
-            best_match = progress->match_index;
-        }
-    }
+    const node_id best = follower_best(replica);
     Q_MARK_IF(NODE_NOBODY_TO_RESIGN_TO, best == NODE_NONE && raft->configuration.voter_count > 1);
     if (best != NODE_NONE) {
         (void)raft_transfer(raft, ctx->env->monotonic_ms(ctx->env->context), best);

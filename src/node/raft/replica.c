@@ -10,6 +10,7 @@
 #include "node/context/log_memory.h"
 #include "node/links/peers.h"
 #include "node/raft/disk_intake.h"
+#include "node/raft/follower_lag.h"
 #include "node/raft/groups.h"
 #include "node/raft/log_sender.h"
 #include "node/raft/private.h"
@@ -317,6 +318,8 @@ static bool receive_in(struct replica *replica,
     if (message.kind == RAFT_MSG_APPEND_REPLY) {
         linger_note_reply(replica, from);
         groups->events.replica_acknowledged(groups->events.owner, replica);
+    } else if (message.kind == RAFT_MSG_HEARTBEAT_REPLY) {
+        follower_lag_note_reply(replica, &message);
     }
     keep_payloads(replica, message.prev_index + 1, entries, message.entry_count, room.blocks);
     note_freshness(replica, &message);
@@ -418,6 +421,9 @@ Q_FLATTEN static void write_raft_message(struct replica *replica,
     struct raft_message message = effect->message;
     if (message.kind == RAFT_MSG_HEARTBEAT && node_has_version(replica->ctx, CLUSTER_VERSION_4)) {
         message.replicated = raft_replicated_index(&replica->raft);
+    } else if (message.kind == RAFT_MSG_HEARTBEAT_REPLY &&
+               node_has_version(replica->ctx, CLUSTER_VERSION_5)) {
+        message.index = replica->raft.applied_index + 1;
     }
     replica_write_message(replica, &message, out);
     for (raft_index i = effect->first; i <= effect->last; i++) {
@@ -645,6 +651,7 @@ void replica_tick(struct replica *replica)
     /* While a snapshot is being installed this replica must not campaign. */
     if (replica_is_running(replica)) {
         raft_expect_saves_at(&replica->raft, replica->ctx->log_due_ms);
+        follower_lag_tick(replica);
         if (replica->groups->trace != NULL) {
             raft_trace_before(replica);
         }
@@ -752,6 +759,7 @@ void replica_free(struct replica *replica)
     machine_deinit(&replica->machine);
     groups->events.replica_freed(replica);
     heap_free(replica->witnesses);
+    heap_free(replica->follower_lags);
     heap_free(replica->payloads);
     heap_free(replica->slots);
     heap_free(replica);

@@ -86,6 +86,8 @@ struct replica {
     struct resume resume; /* The rollback check. Raft messages are blocked until it ends. */
     struct group_witness *witnesses; /* Owned: one for each peer that has been heard. */
     size_t witness_count;
+    struct follower_lag *follower_lags; /* Owned; see follower_lag.h. */
+    size_t follower_lag_count;
 
     struct checks checks;
     struct fence fence;

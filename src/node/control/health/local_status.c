@@ -9,6 +9,7 @@
 #include "node/links/cluster_clock.h"
 #include "node/links/peer_health.h"
 #include "node/links/peers.h"
+#include "node/raft/follower_lag.h"
 #include "node/raft/groups.h"
 #include "node/raft/liveness.h"
 #include "node/raft/replica.h"
@@ -95,14 +96,15 @@ node_id node_group_leader(const struct control *control, group_id group)
 bool node_group_lag(const struct control *control, size_t place, node_id member, uint64_t *out_lag)
 {
     Q_CHECK(place < groups_replica_count(control->groups));
-    const struct raft *raft = &groups_replica_at(control->groups, place)->raft;
+    const struct replica *replica = groups_replica_at(control->groups, place);
+    const struct raft *raft = &replica->raft;
     const struct raft_progress *progress = raft_progress_of(raft, member);
     if (raft->role != RAFT_LEADER || progress == NULL) {
         return false;
     }
     const raft_index last = raft->log.last_index;
-    const raft_index match = member == control->ctx->self ? last : progress->match_index;
-    *out_lag = match < last ? last - match : 0;
+    const raft_index at = member == control->ctx->self ? last : follower_position(replica, member);
+    *out_lag = at < last ? last - at : 0;
     return true;
 }
 
@@ -130,8 +132,8 @@ uint64_t node_group_lag_ms(const struct control *control, size_t place, node_id 
     const struct replica *replica = groups_replica_at(control->groups, place);
     const struct raft *raft = &replica->raft;
     const struct raft_progress *progress = raft_progress_of(raft, member);
-    Q_CHECK(progress != NULL && progress->match_index < raft->log.last_index);
-    raft_index lacked = progress->match_index + 1;
+    raft_index lacked = follower_position(replica, member) + 1;
+    Q_CHECK(progress != NULL && lacked <= raft->log.last_index);
     if (progress->match_index == 0) {
         lacked = progress->session != 0 ? progress->session : raft->term_start_index;
     }

@@ -37,7 +37,8 @@ uint64_t peer_ping_deadline(const struct control *control);
 /* Who leads a group, group 0 included; NODE_NONE = nobody, or not known here. */
 node_id node_group_leader(const struct control *control, group_id group);
 /* Entries that a member is behind the log of the leader of a group, which is this node, at a place
- * of node_group_at. False when this node does not lead it, or the other is no member of it. */
+ * of node_group_at. False when this node does not lead it, or the other is no member of it.
+ * Unapplied entries count as in follower_position. */
 bool node_group_lag(const struct control *control, size_t place, node_id member, uint64_t *out_lag);
 /* The age of the oldest of these entries, or of the oldest that is in the log here still: then it
  * is more. A member that has not answered this leader lacks its term's entries, as far as is known.

@@ -199,6 +199,19 @@ bool replica_health_may_be_filling(const struct control *control,
            own.state == REPLICA_TRANSFER;
 }
 
+bool replica_health_may_be_applying(const struct control *control, group_id group, node_id id)
+{
+    if (node_has_version(control->ctx, CLUSTER_VERSION_5) ||
+        control->health->reachability == NULL || !supports_reports(control, control->ctx->self) ||
+        node_predates_health_reports(control, id)) {
+        return false;
+    }
+    struct replica_health own = {.group = group, .node = id};
+    merge(&own, report_of(control, id));
+    return report_of(control, id) == NULL || own.state == REPLICA_LOG ||
+           own.state == REPLICA_WAITING;
+}
+
 /* An older release announces nothing, so a process first gets the time to announce its version. */
 bool node_predates_health_reports(const struct control *control, node_id id)
 {

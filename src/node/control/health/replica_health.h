@@ -33,6 +33,9 @@ bool replica_health_is_behind(const void *context, group_id group, node_id id);
 bool replica_health_may_be_filling(const struct control *control,
                                    const struct cluster_shard *shard,
                                    node_id id);
+/* Before cluster version 5 a Raft follower does not send its applied index. This stands in for it:
+ * the follower reports that its state is old, or has not reported. */
+bool replica_health_may_be_applying(const struct control *control, group_id group, node_id id);
 /* The node runs a release that sends no reports. */
 bool node_predates_health_reports(const struct control *control, node_id id);
 /* A static phrase for health->failure; NULL = there is none. */

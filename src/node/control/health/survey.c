@@ -8,6 +8,7 @@
 #include "node/leaderless/shards.h"
 #include "node/links/peer_health.h"
 #include "node/raft/disk_space.h"
+#include "node/raft/follower_lag.h"
 #include "node/raft/groups.h"
 #include "node/raft/snapshot_status.h"
 
@@ -27,7 +28,8 @@ struct observation {
     enum replica_state lagging_state;
     uint64_t position;
     uint64_t head;
-    uint64_t left; /* Entries or writes between the two. */
+    uint64_t left;   /* Entries or writes between the two. */
+    bool is_unready; /* A Raft follower that has been behind stays so until it is ready to lead. */
 };
 
 static struct survey_row previous_row(const struct update *update, const struct replica_health *key)
@@ -55,7 +57,8 @@ static void estimate(struct survey_row *row, uint64_t now_ms, uint64_t lacked)
 
 static void record(struct update *update, const struct observation *seen)
 {
-    if (seen->health.state == REPLICA_CURRENT && seen->position >= seen->head) {
+    if (seen->health.state == REPLICA_CURRENT && seen->position >= seen->head &&
+        !seen->is_unready) {
         return;
     }
     const uint64_t now_ms = update->control->ctx->now_ms;
@@ -63,6 +66,7 @@ static void record(struct update *update, const struct observation *seen)
     const enum replica_state state_before = row.health.state;
     row.health = seen->health;
     lag_sample(&row.lag, now_ms, seen->position, seen->head);
+    row.lag.is_behind |= seen->is_unready && state_before != REPLICA_CURRENT;
     if (row.health.state != REPLICA_CURRENT) {
         row.lag.is_behind = true;
     } else if (row.lag.is_behind) {
@@ -124,7 +128,8 @@ static enum replica_state own_state(const struct update *update, const struct re
     }
     /* A follower measures its age once for each round of catching up, so it reaches twice its lag.
      */
-    const bool is_fresh = raft->quiet || raft->role == RAFT_LEADER ||
+    const bool is_fresh = (raft->quiet && raft->applied_index == raft->commit_index) ||
+                          raft->role == RAFT_LEADER ||
                           replica_age_ms(replica) <= 2 * (uint64_t)LAG_MS_MAX;
     return is_fresh ? REPLICA_CURRENT : REPLICA_LOG;
 }
@@ -137,8 +142,9 @@ static void observe_follower(struct update *update,
     struct observation seen = {
         .health = {.group = leader->group, .node = progress->id},
         .lagging_state = REPLICA_LOG,
-        .position = progress->match_index,
+        .position = follower_position(leader, progress->id),
         .head = raft->commit_index,
+        .is_unready = !follower_is_ready(leader, progress->id),
     };
     seen.left = seen.head > seen.position ? seen.head - seen.position : 0;
     if (progress->state != RAFT_REPLICATE) {

@@ -4,10 +4,12 @@
 #include "base/os/log.h"
 #include "core/cluster/leadership.h"
 #include "node/context/context.h"
+#include "node/control/health/replica_health.h"
 #include "node/control/rebalance/slow_disk.h"
 #include "node/control/state.h"
 #include "node/links/links.h"
 #include "node/raft/disk_space.h"
+#include "node/raft/follower_lag.h"
 #include "node/raft/leadership.h"
 #include "node/raft/replica.h"
 
@@ -61,7 +63,8 @@ static bool can_lead(const struct control *control, const struct replica *replic
     const struct cluster_node *member = cluster_map_node(control->ctx->view.map, id);
     return member != NULL && member->state == CLUSTER_NODE_NORMAL && !member->evicts_leaders &&
            progress != NULL && raft_configuration_keeps_voter(&raft->configuration, id) &&
-           node_disk_level(control->groups, id) == DISK_OK && progress->state == RAFT_REPLICATE &&
+           node_disk_level(control->groups, id) == DISK_OK && follower_is_ready(replica, id) &&
+           !replica_health_may_be_applying(control, replica->group, id) &&
            progress->match_index >= raft->commit_index &&
            links_silent_ms(control->links, id) < control->ctx->options.election_min_ms;
 }

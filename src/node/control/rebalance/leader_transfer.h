@@ -2,8 +2,9 @@
  *
  * It follows a pin or an eviction at once, and a zone or the default preference after
  * node_options.prefer_after_ms. Writes wait during a transfer, so the target must be healthy and
- * caught up, and attempts that do not last are repeated less and less often. A leader whose disk
- * is much slower than those of its followers hands over too, unless it is pinned (slow_disk.h).
+ * ready (node/raft/follower_lag.h), and attempts that do not last are repeated less and less often.
+ * A leader whose disk is much slower than those of its followers hands over too, unless it is
+ * pinned (slow_disk.h).
  */
 #ifndef Q_NODE_CONTROL_REBALANCE_LEADER_TRANSFER_H
 #define Q_NODE_CONTROL_REBALANCE_LEADER_TRANSFER_H

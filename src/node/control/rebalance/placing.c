@@ -11,8 +11,10 @@
 #include "node/control/rebalance/leader_transfer.h"
 #include "node/control/rebalance/private.h"
 #include "node/control/state.h"
+#include "node/links/links.h"
 #include "node/raft/archive_holds.h"
 #include "node/raft/disk_space.h"
+#include "node/raft/follower_lag.h"
 #include "node/raft/groups.h"
 #include "node/raft/replica.h"
 #include "node/router/map_change.h"
@@ -26,6 +28,8 @@
 #define PAUSE_MS 500
 /* A look at the log that is older says nothing about how fast somebody catches up. */
 #define LOOK_MS_MAX 300
+/* A voter that has been silent for so long is not waited for, nor worth keeping. */
+#define LOST_VOTER_MS 2000
 /* For the answers to questions. */
 #define QUESTION_MS 2000
 /* How often those that might hand over are looked at. */
@@ -251,6 +255,43 @@ static void note_commit(struct placing_job *job)
     job->seen_at_ms = job->control->ctx->now_ms;
 }
 
+static bool is_following(const struct placing_job *job, node_id id)
+{
+    const struct replica *replica = job->replica;
+    const struct raft_progress *progress = raft_progress_of(&replica->raft, id);
+    return id == replica->ctx->self || (progress != NULL && progress->state == RAFT_REPLICATE &&
+                                        links_silent_ms(job->control->links, id) < LOST_VOTER_MS);
+}
+
+/* Until a learner is ready to lead, it is worth less than a working voter. In place of a lost one,
+ * or of none, its log alone already adds fault tolerance. */
+static bool loses_working_voter(const struct placing_job *job,
+                                const struct raft_configuration *wanted)
+{
+    const struct raft_configuration *now = &job->replica->raft.configuration;
+    for (size_t i = 0; i < now->voter_count; i++) {
+        if (!raft_configuration_has_voter(wanted, now->voters[i]) &&
+            is_following(job, now->voters[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A move ends when its new replicas are ready to lead, or have failed. */
+static bool awaits_new_replica(const struct placing_job *job, const struct cluster_shard *shard)
+{
+    const struct replica *replica = job->replica;
+    for (size_t i = 0; i < shard->target.count; i++) {
+        const node_id id = shard->target.nodes[i];
+        if (id != replica->ctx->self && !cluster_members_have(&shard->replicas, id) &&
+            is_following(job, id) && !follower_is_ready(replica, id)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* The configuration to go over to. False when somebody has to catch up first. */
 static bool next_members(const struct placing_job *job,
                          const struct raft_configuration *wanted,
@@ -268,6 +309,8 @@ static bool next_members(const struct placing_job *job,
             have_caught_up = have_caught_up && has_learner(now, id) && has_caught_up(job, id) &&
                              raft_progress_of(&job->replica->raft, id)->match_index >=
                                  job->replica->placing->demotion.granted_index;
+            have_caught_up = have_caught_up && (follower_is_ready(job->replica, id) ||
+                                                !loses_working_voter(job, wanted));
         }
     }
     if (!raft_configuration_equal(out, now)) {
@@ -421,7 +464,9 @@ static void step(struct control *control, struct replica *replica)
         return; /* Only a demotion is pending. */
     }
     if (is_placed(raft, &wanted)) {
-        if (job->led_term != raft->hard.term || job->led_about != shard->changed) {
+        if (awaits_new_replica(job, shard)) {
+            hand_over_during_refill(control, replica);
+        } else if (job->led_term != raft->hard.term || job->led_about != shard->changed) {
             ask(job, JOB_ASKS_LEAD, shard);
         } else {
             report(job, shard);

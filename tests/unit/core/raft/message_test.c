@@ -121,6 +121,20 @@ TEST(every_kind_survives_the_round_trip)
     }
 }
 
+TEST(a_heartbeat_reply_grows_only_when_it_reports_what_is_applied)
+{
+    struct raft_message m = message_of(RAFT_MSG_HEARTBEAT_REPLY);
+    const size_t plain_size = encode(&m).size;
+    m.index = 1;
+    struct sample sample = encode(&m);
+    struct raft_message back;
+    EXPECT(sample.size == plain_size + 8);
+    EXPECT(raft_message_decode(bytes_of(sample.bytes, sample.size), &back, NULL, 0) == Q_OK);
+    EXPECT(equal(&m, &back));
+    sample.bytes[sample.size - 16] = 0;
+    EXPECT(decode(sample.bytes, sample.size) == Q_EPROTO);
+}
+
 TEST(entries_survive_the_round_trip_and_borrow_their_payload)
 {
     const struct raft_message m = message_of(RAFT_MSG_APPEND);
@@ -319,6 +333,7 @@ TEST(an_entry_of_a_configuration_is_refused_unless_it_decodes_to_one)
 }
 
 TEST_MAIN(CASE(every_kind_survives_the_round_trip),
+          CASE(a_heartbeat_reply_grows_only_when_it_reports_what_is_applied),
           CASE(entries_survive_the_round_trip_and_borrow_their_payload),
           CASE(a_message_cut_at_any_byte_is_refused),
           CASE(a_byte_too_many_is_refused),

@@ -1,0 +1,206 @@
+#include "node/raft/follower_lag.h"
+
+#include "base/check.h"
+#include "base/os/heap.h"
+#include "node/context/context.h"
+#include "node/links/peers.h"
+#include "node/raft/disk_space.h"
+#include "node/raft/private.h"
+
+/* The measured round trip includes the peer's long turns, so only this much of it is allowed. */
+#define ROUND_TRIP_MS_MAX 300
+
+/* Rounds are timed in heartbeats, so that a long turn of the leader counts as one interval. Its
+ * followers need as long for the same entries, and would otherwise never be ready. */
+struct follower_lag {
+    /* The record is valid for this process and membership of the follower, in this term. */
+    node_id id;
+    uint64_t incarnation;
+    raft_index session;
+    raft_term term;
+
+    raft_index applied;      /* As last reported; UINT64_MAX if the follower does not report it. */
+    raft_index wanted_match; /* The current round's targets. */
+    raft_index wanted_applied;
+    uint64_t beats;      /* Of the current round so far. */
+    uint64_t last_beats; /* Of the previous round; UINT64_MAX = there was none. */
+};
+
+/* NULL until the follower has answered a heartbeat. */
+static struct follower_lag *find_lag(const struct replica *leader,
+                                     const struct raft_progress *progress)
+{
+    size_t at = 0;
+    while (at < leader->follower_lag_count && leader->follower_lags[at].id != progress->id) {
+        at++;
+    }
+    if (at == leader->follower_lag_count) {
+        return NULL;
+    }
+    struct follower_lag *lag = &leader->follower_lags[at];
+    const struct peer *peer = links_peer(leader->groups->links, progress->id);
+    const bool is_valid = peer != NULL && lag->incarnation == peer->incarnation &&
+                          lag->session == progress->session && lag->term == leader->raft.hard.term;
+    return is_valid ? lag : NULL;
+}
+
+static void begin_round(struct follower_lag *lag, const struct raft *raft, uint64_t last_beats)
+{
+    lag->wanted_match = raft->commit_index;
+    lag->wanted_applied = raft->applied_index;
+    lag->beats = 0;
+    lag->last_beats = last_beats;
+}
+
+/* NULL if the node has left the cluster. */
+static struct follower_lag *add_lag(struct replica *leader, const struct raft_progress *progress)
+{
+    const struct raft *raft = &leader->raft;
+    const struct peer *peer = links_peer(leader->groups->links, progress->id);
+    if (peer == NULL) {
+        return NULL;
+    }
+    /* The slot of an earlier process or term, or of a node that is no member any more. */
+    size_t at = 0;
+    while (at < leader->follower_lag_count && leader->follower_lags[at].id != progress->id &&
+           raft_progress_of(raft, leader->follower_lags[at].id) != NULL) {
+        at++;
+    }
+    if (at == leader->follower_lag_count) {
+        leader->follower_lag_count++;
+        leader->follower_lags =
+            heap_realloc(leader->follower_lags, (at + 1) * sizeof *leader->follower_lags);
+    }
+    struct follower_lag *lag = &leader->follower_lags[at];
+    *lag = (struct follower_lag){.id = progress->id,
+                                 .incarnation = peer->incarnation,
+                                 .session = progress->session,
+                                 .term = raft->hard.term};
+    begin_round(lag, raft, UINT64_MAX);
+    return lag;
+}
+
+static bool is_level(const struct raft *raft,
+                     const struct raft_progress *progress,
+                     const struct follower_lag *lag)
+{
+    return progress->match_index >= raft->commit_index && lag->applied >= raft->applied_index;
+}
+
+static uint64_t beats_allowed(const struct replica *leader, node_id id)
+{
+    const uint64_t trip_ms = links_peer(leader->groups->links, id)->clock.sample.round_trip_ms;
+    const uint64_t ms = READY_LAG_MS + (trip_ms < ROUND_TRIP_MS_MAX ? trip_ms : ROUND_TRIP_MS_MAX);
+    const uint64_t beats = ms / leader->raft.config.heartbeat_ms;
+    return 1 + (beats > 0 ? beats : 1);
+}
+
+/* Higher is better: a running process, then room on its disk, then readiness. */
+static unsigned successor_rank(const struct replica *leader, node_id id)
+{
+    const struct links *links = leader->groups->links;
+    const struct peer *peer = links_peer(links, id);
+    const bool runs = peer != NULL && peer->connected && peer->stopping != peer->incarnation &&
+                      links_silent_ms(links, id) < leader->raft.config.election_min_ms;
+    return (runs ? 4U : 0U) + (node_disk_level(leader->groups, id) == DISK_OK ? 2U : 0U) +
+           (follower_is_ready(leader, id) ? 1U : 0U);
+}
+
+/* Also tells Raft what it needs for going quiet, and for its own hand-overs. */
+static void count_beat(struct replica *leader)
+{
+    struct raft *raft = &leader->raft;
+    bool are_all_ready = true;
+    raft->has_applying_follower = false;
+    for (size_t i = 0; i < raft->progress_count; i++) {
+        const struct raft_progress *progress = &raft->progress[i];
+        struct follower_lag *lag = find_lag(leader, progress);
+        if (lag != NULL) {
+            lag->beats++;
+        }
+        if (progress->id != raft->config.self && (lag == NULL || !is_level(raft, progress, lag))) {
+            raft->has_applying_follower = true;
+            are_all_ready = are_all_ready && follower_is_ready(leader, progress->id);
+        }
+    }
+    raft->preferred_successor = are_all_ready ? NODE_NONE : follower_best(leader);
+}
+
+void follower_lag_note_reply(struct replica *replica, const struct raft_message *reply)
+{
+    const struct raft *raft = &replica->raft;
+    const struct raft_progress *progress = raft_progress_of(raft, reply->from);
+    if (raft->role != RAFT_LEADER || reply->term != raft->hard.term || progress == NULL) {
+        return;
+    }
+    struct follower_lag *lag = find_lag(replica, progress);
+    lag = lag != NULL ? lag : add_lag(replica, progress);
+    if (lag == NULL) {
+        return;
+    }
+    const raft_index applied = reply->index > 0 ? reply->index - 1 : UINT64_MAX;
+    /* Replies may be reordered, and a quiet group would get no later one. */
+    lag->applied = applied > lag->applied || lag->applied == UINT64_MAX ? applied : lag->applied;
+    if (progress->match_index >= lag->wanted_match && lag->applied >= lag->wanted_applied) {
+        begin_round(lag, raft, is_level(raft, progress, lag) ? 0 : lag->beats);
+    }
+}
+
+void follower_lag_tick(struct replica *replica)
+{
+    const struct raft *raft = &replica->raft;
+    const uint64_t now_ms =
+        raft->now_ms > replica->ctx->now_ms ? raft->now_ms : replica->ctx->now_ms;
+    if (raft->role == RAFT_LEADER && !raft->quiet && now_ms >= raft->heartbeat_deadline_ms) {
+        count_beat(replica);
+    }
+}
+
+bool follower_is_ready(const struct replica *leader, node_id id)
+{
+    const struct raft_progress *progress = raft_progress_of(&leader->raft, id);
+    const struct follower_lag *lag = progress != NULL ? find_lag(leader, progress) : NULL;
+    if (lag == NULL || progress->state != RAFT_REPLICATE) {
+        return false;
+    }
+    const uint64_t beats = lag->beats > lag->last_beats ? lag->beats : lag->last_beats;
+    return is_level(&leader->raft, progress, lag) || beats <= beats_allowed(leader, id);
+}
+
+raft_index follower_position(const struct replica *leader, node_id id)
+{
+    const struct raft_progress *progress = raft_progress_of(&leader->raft, id);
+    Q_CHECK(progress != NULL);
+    const struct follower_lag *lag = find_lag(leader, progress);
+    const bool is_applying = lag != NULL && lag->applied < progress->match_index &&
+                             progress->state == RAFT_REPLICATE && !follower_is_ready(leader, id);
+    return is_applying ? lag->applied : progress->match_index;
+}
+
+node_id follower_best(const struct replica *leader)
+{
+    const struct raft *raft = &leader->raft;
+    node_id best = NODE_NONE;
+    unsigned best_rank = 0;
+    raft_index best_position = 0;
+    for (size_t i = 0; i < raft->progress_count; i++) {
+        const struct raft_progress *progress = &raft->progress[i];
+        /* CheckQuorum clears recently_active of healthy followers, too. */
+        const bool answers =
+            progress->recently_active ||
+            (progress->heard_at_ms > 0 &&
+             leader->ctx->now_ms < progress->heard_at_ms + raft->config.election_min_ms);
+        if (progress->id == raft->config.self || !answers ||
+            !raft_configuration_keeps_voter(&raft->configuration, progress->id)) {
+            continue;
+        }
+        const unsigned rank = successor_rank(leader, progress->id);
+        const raft_index position = follower_position(leader, progress->id);
+        if (rank > best_rank || (rank == best_rank && position >= best_position)) {
+            best = progress->id;
+            best_rank = rank;
+            best_position = position;
+        }
+    }
+    return best;
+}
