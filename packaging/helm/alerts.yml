@@ -21,6 +21,22 @@ groups:
         for: 1m
         annotations:
           summary: "Node {{ $labels.node }} is down, or another node cannot reach it. `quorate status` says what it costs."
+      - alert: QuorateFaultToleranceLost
+        # The median keeps the alert up for a replica that is current only now and then.
+        expr: max by (job) (quantile_over_time(0.5, quorate_shards_degraded[2m])) > 0
+        for: 3m
+        annotations:
+          summary: "Shards of {{ $labels.job }} have replicas that are down, behind or missing. `quorate status` names them; ask `quorate member may-stop` before you stop a node."
+      - alert: QuorateSnapshotFailing
+        expr: max by (job, node) (changes(quorate_refill_snapshot_attempts[30m]) > 2 and quorate_refill_snapshot_attempts > 2)
+        for: 1m
+        annotations:
+          summary: "Snapshots for node {{ $labels.node }} keep failing: `quorate doctor` says why."
+      - alert: QuorateTransferStalled
+        expr: quorate_transfer_stalled_seconds > 10
+        for: 1m
+        annotations:
+          summary: "The state transfer of a leaderless shard to {{ $labels.instance }} makes no progress: the log event transfer_begins names its source."
       - alert: QuorateShardWithoutLeader
         expr: max by (job, shard) (quorate_shard_leader) == 0
         for: 15s
@@ -62,6 +78,16 @@ groups:
         expr: quorate_foreign_clusters > 0
         annotations:
           summary: "{{ $labels.instance }} has met another cluster with the same nodes: run quorate split-brain status."
+      - alert: QuorateClusterListIgnored
+        expr: quorate_cluster_list_ignored == 1
+        for: 5m
+        annotations:
+          summary: "A --cluster list is meant to found a cluster, but the data directory of {{ $labels.instance }} already has one: run quorate doctor."
+      - alert: QuorateKeysDiffer
+        expr: quorate_copy_differing > 0
+        for: 5m
+        annotations:
+          summary: "{{ $labels.instance }} has leaderless keys on which no majority of replicas agrees: see quorate inspect key, and write them again."
       - alert: QuorateReplicasDiffer
         expr: increase(quorate_fences_total[1h]) + increase(quorate_copy_repairs_total[1h]) > 0
         annotations:
@@ -79,6 +105,22 @@ groups:
         for: 1m
         annotations:
           summary: "{{ $labels.instance }}: its clock is off. Keys expire at the wrong time, and leaderless keyspaces refuse its writes."
+      - alert: QuorateTimeWrong
+        expr: >-
+          count by (job) (
+          (quorate_cluster_time_confirmed == 0 and quorate_cluster_time_clocks > 0)
+          or abs(quorate_leaderless_time_ahead_seconds) > 2
+          or quorate_shard_time_ahead_seconds
+          or quorate_shard_ids_refused_from_seconds < time())
+        for: 5m
+        annotations:
+          summary: "In {{ $labels.job }} no majority of clocks agrees, or shards are off cluster time or refuse request ids: run quorate doctor."
+      - alert: QuorateExpiryHeld
+        # No metric tells whether the importer still runs, so this allows for a long import.
+        expr: max by (job, keyspace) (quorate_keyspace_expiry_held) == 1
+        for: 1d
+        annotations:
+          summary: "An import has kept keys of {{ $labels.keyspace }} from expiring for a day: `quorate doctor` says whether it still runs."
       - alert: QuorateCertificateExpiresSoon
         expr: quorate_tls_expiry_timestamp_seconds - time() < 14 * 86400
         for: 10m
@@ -95,6 +137,11 @@ groups:
         for: 5m
         annotations:
           summary: "Archive {{ $labels.archive }} of {{ $labels.job }} cannot restore the last {{ $value | humanizeDuration }}: see the log of quorate backup --follow."
+      - alert: QuorateBackupIncomplete
+        expr: max by (job) (quorate_backup_incomplete_timestamp_seconds) > max by (job) (max_over_time(quorate_backup_timestamp_seconds[26h]))
+        for: 15m
+        annotations:
+          summary: "The last backup of {{ $labels.job }} lacks functions or users: upgrade the program that takes it."
       - alert: QuorateBackupTooOld
         # A node forgets the time when it restarts, so Prometheus' history counts too.
         expr: time() - max by (job) (max_over_time(quorate_backup_timestamp_seconds[26h])) > 26 * 3600

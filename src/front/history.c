@@ -7,6 +7,16 @@
 /* A timer that fires a little early must not put a sample off until its next tick. */
 #define SAMPLE_SLACK_MS 100
 
+#define CHECKPOINT_MS 60000
+#define CHECKPOINTS   6
+
+/* Some totals as they were after `uptime_ms`. All zero stands for the start. */
+struct checkpoint {
+    uint64_t uptime_ms;
+    struct histogram syncs;
+    uint64_t busy_us;
+};
+
 /* The bookkeeping of an array that is used as a ring. */
 struct ring {
     uint64_t *ticks; /* Owned; by slot. */
@@ -19,7 +29,8 @@ struct front_history {
     uint64_t first_tick;
     uint64_t tick;
     uint64_t sample_tick;
-    struct history_totals totals; /* At sample_tick. */
+    struct history_totals totals;               /* At sample_tick. */
+    struct checkpoint checkpoints[CHECKPOINTS]; /* Newest first. */
     struct ring sample_ring;
     struct ring change_ring;
     struct ring election_ring;
@@ -115,6 +126,12 @@ void front_history_add_sample(struct front_history *history, const struct histor
     };
     history->totals = *totals;
     history->sample_tick = history->tick;
+    struct checkpoint *newest = &history->checkpoints[0];
+    const uint64_t uptime_ms = history->tick - history->first_tick;
+    if (uptime_ms + SAMPLE_SLACK_MS >= newest->uptime_ms + CHECKPOINT_MS) {
+        memmove(newest + 1, newest, (CHECKPOINTS - 1) * sizeof *newest);
+        *newest = (struct checkpoint){uptime_ms, totals->syncs, totals->busy_us};
+    }
 }
 
 void front_history_add_change(struct front_history *history, struct history_change change)
@@ -125,6 +142,19 @@ void front_history_add_change(struct front_history *history, struct history_chan
 void front_history_add_election(struct front_history *history, struct history_election election)
 {
     history->elections[ring_add(&history->election_ring, history->tick)] = election;
+}
+
+struct history_recent front_history_recent(const struct front_history *history,
+                                           const struct histogram *syncs,
+                                           uint64_t busy_us)
+{
+    const struct checkpoint *oldest = &history->checkpoints[CHECKPOINTS - 1];
+    const uint64_t span_us = (history->tick - history->first_tick - oldest->uptime_ms) * 1000;
+    const uint64_t spent_us = busy_us - oldest->busy_us;
+    return (struct history_recent){
+        .sync_p99_us = p99_us(syncs, &oldest->syncs),
+        .busy_share = spent_us < span_us ? (double)spent_us / (double)span_us : 1,
+    };
 }
 
 /* --- Printing, without a JSON tree: a first answer has thousands of objects. --- */

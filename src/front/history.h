@@ -23,6 +23,7 @@
 struct history_totals {
     struct histogram requests;
     struct histogram syncs;
+    uint64_t busy_us; /* Of the event loop. */
     uint64_t errors;
     uint64_t cross_shard;
     uint64_t disk_bytes;
@@ -52,6 +53,12 @@ struct history_election {
     node_id previous; /* NODE_NONE: not known. */
 };
 
+/* Of the last five to six minutes, or since the start if that is later. */
+struct history_recent {
+    uint32_t sync_p99_us; /* 0: there was none. */
+    double busy_share;
+};
+
 struct front_history;
 
 /* The caller owns the result. */
@@ -65,6 +72,11 @@ bool front_history_wants_sample(const struct front_history *history);
 void front_history_add_sample(struct front_history *history, const struct history_totals *totals);
 void front_history_add_change(struct front_history *history, struct history_change change);
 void front_history_add_election(struct front_history *history, struct history_election election);
+
+/* `syncs` and `busy_us` are the present values of those totals. */
+struct history_recent front_history_recent(const struct front_history *history,
+                                           const struct histogram *syncs,
+                                           uint64_t busy_us);
 
 /* Appends JSON with what was added after the tick `cursor`; with everything if that is ahead of the
  * last tick. Its times follow the wall clock as it is now. */

@@ -1,6 +1,7 @@
 #include "front/metrics.h"
 
 #include "db/reply.h"
+#include "front/history.h"
 #include "front/http/admin/outdated_backup.h"
 #include "front/metrics_time.h"
 #include "front/refills.h"
@@ -92,6 +93,22 @@ static void print_histogram(struct buf *out,
 }
 
 /* ---- requests ---- */
+
+/* For readers that see one page and cannot take rates, such as `quorate doctor`. */
+static void print_recent(struct buf *out, const struct metrics *metrics)
+{
+    if (metrics->history == NULL) {
+        return;
+    }
+    const struct history_recent recent =
+        front_history_recent(metrics->history, &metrics->log_writes, metrics->turns.sum_us);
+    metrics_number(out, "quorate_recent_log_write_tail_seconds", "gauge",
+                   "99th percentile of the log writes of the last five minutes.",
+                   recent.sync_p99_us / US_PER_S);
+    metrics_number(out, "quorate_recent_busy_ratio", "gauge",
+                   "Share of the last five minutes in which the event loop worked.",
+                   recent.busy_share);
+}
 
 static void print_requests(struct buf *out, const struct metrics *metrics)
 {
@@ -438,6 +455,7 @@ void metrics_print(struct buf *out, const struct front *front)
     print_copies(out, front);
     if (front->metrics != NULL) {
         print_requests(out, front->metrics);
+        print_recent(out, front->metrics);
         outdated_backup_print_metrics(out, front->metrics);
         front->metrics->print_process(front->metrics->context, out);
     }

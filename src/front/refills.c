@@ -177,6 +177,9 @@ void refills_print_metrics(struct buf *out, const struct node *node)
     metrics_number(out, "quorate_replicas_behind", "gauge",
                    "Replicas in the cluster that run, but cannot acknowledge writes.",
                    (double)tolerance.behind);
+    metrics_number(out, "quorate_shards_degraded", "gauge",
+                   "Shards with fewer current replicas than their replication factor.",
+                   (double)tolerance.degraded);
     struct refills refills = {0};
     collect(node, &refills);
     print_families(out, &refills);

@@ -17,6 +17,7 @@ static void record_sample(const struct server *server)
     node_status(server->node, &status);
     struct history_totals totals = {
         .syncs = metrics->log_writes,
+        .busy_us = metrics->turns.sum_us,
         .cross_shard = crossing.committed + crossing.read + crossing.failed,
         .disk_bytes = server->storage.rocks.size + status.wal.disk_bytes,
     };

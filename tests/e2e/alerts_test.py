@@ -13,13 +13,15 @@ DOWN = "1x4 0x30"   # Of `up`, a sample a minute, ...
 GONE = "1x4 stale"  # ... and of what the target served.
 
 
-def check(series, expression, wanted):
-    """After 20 minutes the expression gives exactly {labels: value}."""
+def check(series, expression, wanted, hours=0):
+    """After `hours` and 20 minutes the expression gives exactly {labels: value}."""
     path = new_directory() / "test.yml"
-    path.write_text(yaml.safe_dump({"rule_files": [str(ALERTS)], "tests": [{
+    at = f"{hours}h20m"
+    settings = {"rule_files": [str(ALERTS)], "evaluation_interval": "20m" if hours else "1m"}
+    path.write_text(yaml.safe_dump({**settings, "tests": [{
         "interval": "1m",
         "input_series": [{"series": name, "values": values} for name, values in series.items()],
-        "promql_expr_test": [{"expr": expression, "eval_time": "20m", "exp_samples": [
+        "promql_expr_test": [{"expr": expression, "eval_time": at, "exp_samples": [
             {"labels": labels, "value": value} for labels, value in wanted.items()]}]}]}))
     code, out, err = run([need("promtool"), "test", "rules", path])
     equal(code, 0, out + err)
@@ -101,6 +103,43 @@ def archives():
                    for job, nodes in (("dead", ("1+60x30", "1+60x30")),
                                       ("one-cut-off", ("1x30", "1+60x30")))
                    for number, values in enumerate(nodes)}, ("ArchiveLags", "dead"))
+
+
+@case("lost fault tolerance raises an alert also if it flickers, but short losses do not")
+def tolerance():
+    expect_firing({'quorate_shards_degraded{job="mostly"}': "1 1 0 " * 9 + "1",
+                   'quorate_shards_degraded{job="rarely"}': "0 0 0 9 " * 7 + "0"},
+                  ("FaultToleranceLost", "mostly"))
+
+
+@case("snapshots raise an alert while they keep failing, and not for one repeated attempt")
+def snapshots():
+    expect_firing({f'quorate_refill_snapshot_attempts{{job="{job}", node="3"}}': values
+                   for job, values in (("failing", "1+1x30"), ("second", "0 1 2x28"),
+                                       ("done", "1+1x9 stale"))}, ("SnapshotFailing", "failing"))
+
+
+@case("the doctor's other findings raise their alerts")
+def findings():
+    series, firing = {}, []
+    for alert, name, good, bad in (
+            ("TransferStalled", "transfer_stalled_seconds", 5, 11),
+            ("ClusterListIgnored", "cluster_list_ignored", 0, 1),
+            ("KeysDiffer", "copy_differing", 0, 1),
+            ("TimeWrong", "cluster_time_confirmed", 1, 0),
+            ("TimeWrong", "leaderless_time_ahead_seconds", 1, -3),
+            ("TimeWrong", "shard_time_ahead_seconds", "_", 5),
+            ("TimeWrong", "shard_ids_refused_from_seconds", 9000, 60),
+            ("BackupIncomplete", "backup_incomplete_timestamp_seconds", 2, 4)):
+        for job, value in ((f"good-{name}", good), (name, bad)):
+            series |= {f'quorate_{name}{{job="{job}"}}': f"{value}x30",
+                       f'quorate_cluster_time_clocks{{job="{job}"}}': "3x30",
+                       f'quorate_backup_timestamp_seconds{{job="{job}"}}': "3x30"}
+        firing.append((alert, name))
+    expect_firing(series, *firing)
+    check({'quorate_keyspace_expiry_held{job="long"}': "1x1600",
+           'quorate_keyspace_expiry_held{job="short"}': "_x200 1x1400"},
+          'count by (job) (ALERTS{alertstate="firing"})', {'{job="long"}': 1}, hours=25)
 
 
 @case("the dashboard shows no figure, rather than 0 nodes away, when every node is down")

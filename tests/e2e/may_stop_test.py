@@ -43,6 +43,7 @@ def expect_refill_shown(cluster, asked, shard, behind, state):
     contains(printed, "cannot acknowledge writes, no further node may fail")
     metrics = http_get(cluster.http(asked), "/metrics")[2].decode()
     contains(metrics, "\nquorate_nodes_may_fail 0\n")
+    expect(int(metrics.split("\nquorate_shards_degraded ")[1].split()[0]) > 0, "none is degraded")
     contains(metrics, f'_progress_ratio{{shard="{shard}",node="{behind}",state="{state}"}} 0.')
 
 

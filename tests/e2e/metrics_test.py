@@ -157,7 +157,12 @@ def registered_archive():
 @case("alarms and dashboard use metrics and labels that there are, and no others")
 def used():
     make_leaderless()
-    labels = {}
+    # These have samples only during a fault or an import.
+    labels = {"quorate_refill_snapshot_attempts": {"shard", "node", "state"},
+              "quorate_shard_time_ahead_seconds": {"shard"},
+              "quorate_shard_ids_refused_from_seconds": {"shard"},
+              "quorate_keyspace_expiry_held": {"keyspace"}}
+    expect(set(labels) <= set(page(1)[1]), "they are declared")
     with registered_archive():
         samples = wait_until(samples_of_cluster, 20, "a leader reports its followers' lag")
     for name, text in samples:
@@ -180,6 +185,21 @@ def used():
         kept = kept | set(re.findall(r'count_values\("(\w+)"', expression))
         shown = set(re.findall(r"\{\{ *(?:\$labels\.)?(\w+) *\}\}", text))
         expect(shown <= kept, f"{shown - kept} is not left of {expression}")
+
+
+@case("each check that the doctor can find wrong has a shipped alert")
+def alert_for_each_check():
+    shipped = set(re.findall(r"alert: Quorate(\w+)", (ROOT / "packaging/alerts.yml").read_text()))
+    table = (ROOT / "docs/reference/cli.md").read_text().split("| check | is wrong when |")[1]
+    listed = set()
+    for row in table.split("\n\n")[0].splitlines()[2:]:
+        _, checks, when, alerts, _ = row.split("|")
+        names = set(re.findall(r"\w+", alerts))
+        expect(when.startswith(" never") or names and names <= shipped, row)
+        listed.update(re.findall(r"[\w-]+", checks) if names else ())
+    source = (ROOT / "src/cli/admin/doctor.c").read_text()
+    failing = set(re.findall(r'"([\w-]+)",[^,"]*\bWRONG\b', source))
+    expect(len(failing) > 10 and failing <= listed, f"no alert for {failing - listed}")
 
 
 def is_up(port):

@@ -5,6 +5,7 @@
 #include "cli/admin/doctor_backup.h"
 #include "cli/admin/doctor_expiry.h"
 #include "cli/admin/doctor_founding.h"
+#include "cli/admin/doctor_load.h"
 #include "cli/admin/doctor_refills.h"
 #include "cli/admin/doctor_time.h"
 #include "cli/admin/status.h"
@@ -96,27 +97,6 @@ static double metric(const struct page *page, const char *name)
     return at != NULL ? strtod(at + strlen(line), NULL) : -1;
 }
 
-/* What 99 of 100 did not take longer than, by the steps of the histogram; HUGE_VAL: longer than the
- * last one. 0 when it is empty. */
-static double percentile_99(const struct page *page, const char *name)
-{
-    char line[100];
-    (void)snprintf(line, sizeof line, "%s_count", name);
-    const double count = metric(page, line);
-    (void)snprintf(line, sizeof line, "%s_bucket{le=\"", name);
-    const size_t size = strlen(line);
-    const char *at = count > 0 ? strstr(text_on(page), line) : NULL;
-    while (at != NULL) {
-        char *end = NULL;
-        const double step = strtod(at + size, &end); /* "+Inf" as well. */
-        if (strtod(end + 3, NULL) >= count * 0.99) { /* Behind `"} `. */
-            return step;
-        }
-        at = strstr(end, line);
-    }
-    return 0;
-}
-
 static bool fetch(int timeout_ms, const char *address, struct page *out, char *error)
 {
     struct http_answer answer;
@@ -142,16 +122,17 @@ static bool fetch(int timeout_ms, const char *address, struct page *out, char *e
 
 static void check_disk(struct doctor *doctor, int64_t node, const struct page *page)
 {
-    const double slow_s = percentile_99(page, "quorate_log_write_seconds");
-    if (slow_s > SLOW_DISK_S) {
+    const struct doctor_load load = doctor_load_of(text_on(page));
+    if (load.log_write_p99_s > SLOW_DISK_S) {
         find(doctor, node, "disk", WRONG,
-             "since the start one write to the log in a hundred takes more than %g ms, and clients "
-             "wait "
-             "for it: use a local SSD, and nothing else on it",
-             SLOW_DISK_S * 1000);
+             "%s one write to the log in a hundred took more than %g ms, and clients wait for it: "
+             "use a local SSD, and nothing else on it",
+             load.period, SLOW_DISK_S * 1000);
+    } else if (load.log_write_p99_s > 0) {
+        find(doctor, node, "disk", FINE, "99 of 100 writes to the log %s took at most %.2g ms",
+             load.period, load.log_write_p99_s * 1000);
     } else {
-        find(doctor, node, "disk", FINE,
-             "99 of 100 writes to the log since the start took at most %g ms", slow_s * 1000);
+        find(doctor, node, "disk", FINE, "no write to the log has ended %s", load.period);
     }
 }
 
@@ -234,13 +215,12 @@ static void check_loop(struct doctor *doctor, int64_t node, const struct page *p
 
 static void check_load(struct doctor *doctor, int64_t node, const struct page *page)
 {
-    const double up_s = metric(page, "quorate_uptime_seconds");
-    const double share = up_s >= 60 ? metric(page, "quorate_turn_seconds_sum") / up_s : 0;
-    if (share > BUSY_SHARE) {
+    const struct doctor_load load = doctor_load_of(text_on(page));
+    if (load.busy_share > BUSY_SHARE) {
         find(doctor, node, "sharding", WORTH_KNOWING,
-             "its thread has been busy %.0f %% of the time since its start: more shards (quorate "
+             "its thread has been busy %.0f %% of the time %s: more shards (quorate "
              "reshard) would spread the load over the nodes",
-             share * 100);
+             load.busy_share * 100, load.period);
     }
 }
 

@@ -116,6 +116,30 @@ TEST(a_cursor_gives_each_entry_once_although_the_wall_clock_steps_back)
     front_history_free(history);
 }
 
-TEST_MAIN(CASE(a_sample_has_the_counts_and_percentiles_of_its_own_span),
+TEST(recent_figures_forget_both_a_good_and_a_bad_past)
+{
+    struct front_history *history = front_history_new(WALL_MS, START_MS);
+    struct history_totals totals = {0};
+    for (uint64_t s = 5; s <= 90000; s += 5) {
+        const bool is_bad = s > 86400 && s <= 86400 + 400;
+        histogram_add(&totals.syncs, is_bad ? 200000 : 900);
+        totals.busy_us += is_bad ? 4000000 : 0;
+        front_history_tick(history, START_MS + s * 1000);
+        front_history_add_sample(history, &totals);
+        const struct history_recent recent =
+            front_history_recent(history, &totals.syncs, totals.busy_us);
+        if (s == 86400 + 400) {
+            EXPECT(recent.sync_p99_us > 100000 && recent.busy_share > 0.79 &&
+                   recent.busy_share < 0.81);
+        } else if (s <= 86400 || s > 86400 + 400 + 360) {
+            EXPECT(recent.sync_p99_us > 500 && recent.sync_p99_us <= 1000 &&
+                   recent.busy_share < 0.01);
+        }
+    }
+    front_history_free(history);
+}
+
+TEST_MAIN(CASE(recent_figures_forget_both_a_good_and_a_bad_past),
+          CASE(a_sample_has_the_counts_and_percentiles_of_its_own_span),
           CASE(the_last_hour_is_kept_and_elections_push_out_only_elections),
           CASE(a_cursor_gives_each_entry_once_although_the_wall_clock_steps_back))

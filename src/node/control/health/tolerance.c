@@ -13,6 +13,16 @@ static size_t count_needed(const struct cluster_map *map, const struct cluster_s
     return by_level > majority ? by_level : majority;
 }
 
+/* The planner cannot complete a target while no node is free. */
+static size_t count_wanted(const struct cluster_map *map, const struct cluster_shard *shard)
+{
+    const struct cluster_keyspace *keyspace = cluster_map_keyspace(map, shard->keyspace);
+    const bool has_factor = shard->group != CLUSTER_GROUP_ROOT &&
+                            keyspace->replication != CLUSTER_RF_ALL &&
+                            keyspace->replication != CLUSTER_RF_GIVEN;
+    return has_factor ? keyspace->replication : shard->target.count;
+}
+
 bool shard_is_in_use(const struct cluster_map *map, const struct cluster_shard *shard)
 {
     return shard->group == CLUSTER_GROUP_ROOT ||
@@ -35,13 +45,15 @@ struct fault_tolerance node_fault_tolerance(const struct control *control)
         if (!shard_is_in_use(map, shard)) {
             continue;
         }
-        int spare = -(int)count_needed(map, shard);
+        size_t current = 0;
         for (size_t j = 0; j < shard->replicas.count; j++) {
             const enum replica_state state =
                 node_replica_health(control, shard, shard->replicas.nodes[j]).state;
-            spare += state == REPLICA_CURRENT;
+            current += state == REPLICA_CURRENT;
             tolerance.behind += state != REPLICA_CURRENT && state < REPLICA_UNREPORTED;
         }
+        tolerance.degraded += current < count_wanted(map, shard);
+        const int spare = (int)current - (int)count_needed(map, shard);
         if (spare < tolerance.may_fail) {
             tolerance.may_fail = spare > 0 ? spare : 0;
         }

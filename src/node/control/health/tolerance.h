@@ -13,8 +13,9 @@
 #define TOLERANCE_STALE_MS HEALTH_REPORT_VALID_MS
 
 struct fault_tolerance {
-    int may_fail;  /* Any so many processes; never negative. */
-    size_t behind; /* Replicas that run, but are known not to be current. */
+    int may_fail;    /* Any so many processes; never negative. */
+    size_t behind;   /* Replicas that run, but are known not to be current. */
+    size_t degraded; /* Groups with fewer current replicas than they should have. */
 };
 
 /* One shard if a process stopped. */
