@@ -5,6 +5,7 @@ import time
 from dataclasses import dataclass, field
 
 from harness import QUORATE, Error, Resp, equal, run, wait_until
+from settling import wait_settled
 
 LIMIT_S = 120
 UNION = ("ZUNIONSTORE", "{z}week", 2, "{z}day0", "{z}day1")
@@ -26,13 +27,8 @@ class Restart:
                    default=0)
 
 
-def leaders(cluster, node):
-    """Whether each shard is led by its preferred replica."""
-    return [shard["leader"] == shard["replicas"][0] for shard in cluster.status(node)["shards"]]
-
-
 def prepare(cluster, members):
-    wait_until(lambda: all(leaders(cluster, 1)), LIMIT_S, "the preferred nodes lead")
+    wait_settled(cluster, balanced=True)
     with Resp(cluster.resp(1), LIMIT_S) as client:
         for day in range(2):
             client.ok("ZADD", f"{{z}}day{day}",
@@ -93,7 +89,7 @@ def restart(cluster, node, away_s):
         cluster.start(node)
         await_may_stop(cluster, others[0])
         seen.catch_up_s = time.monotonic() - seen.started_at
-        wait_until(lambda: all(leaders(cluster, others[0])), LIMIT_S, "the leaders are back")
+        wait_settled(cluster, may_fail=1, balanced=True)
         served = len(seen.waits)
         wait_until(lambda: len(seen.waits) > served + 4 or seen.errors, LIMIT_S, "they serve")
     return seen
