@@ -48,9 +48,9 @@ groups:
         annotations:
           summary: "Keyspace {{ $labels.keyspace }} has shards with too few running replicas, and requests for their keys fail."
       - alert: QuorateDiskFull
-        expr: quorate_disk_low == 1
+        expr: quorate_disk_low == 1 or quorate_disk_needed_bytes > 0
         annotations:
-          summary: "{{ $labels.instance }} is below its disk reserve. Shards without a majority that has room refuse writes: delete keys or enlarge the disk."
+          summary: "{{ $labels.instance }} lacks disk space, and `quorate doctor` says how much. Shards without a majority that has room refuse writes: delete keys or enlarge the disk."
       - alert: QuorateDiskFilling
         expr: predict_linear(quorate_disk_free_bytes[1h], 6 * 3600) < quorate_disk_reserve_bytes
         for: 30m
