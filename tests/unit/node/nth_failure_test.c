@@ -508,8 +508,8 @@ TEST(no_failing_disk_call_while_writing_does_harm)
 
 TEST(no_failing_disk_call_while_a_snapshot_is_installed_does_harm)
 {
-    EXPECT(fail_every(&install, FAILING_FILES) > 0);
     EXPECT(fail_every(&resumed, FAILING_FILES) > 0);
+    EXPECT(fail_every(&install, FAILING_FILES) > 0);
     EXPECT(fail_every(&staged, FAILING_FILES) > 0);
     EXPECT(fail_every(&legacy_install, FAILING_FILES) > 0);
     EXPECT(fail_every(&legacy_staged, FAILING_FILES) > 0);
