@@ -12,6 +12,8 @@
 /* The most that one OP_CLEAN visits. The scan stays between one and two slices ahead. */
 #define SLICE_SIZE  ((size_t)1024 * 1024)
 #define SLICE_PAGES 64
+/* Short, because the event loop reads the pages that the deletion reaches first. */
+#define PAGES_WAIT_MS 10
 /* Pages beyond this size of the stack are left for the event loop to read. */
 #define STACK_SIZE_MAX ((size_t)1024 * 1024)
 
@@ -116,7 +118,7 @@ static void on_slice_read(void *owner, int err)
     struct clean_ahead *ahead = owner;
     ahead->keys_are_due = false;
     if (err == Q_OK && buf_size(&ahead->stack) > 0) {
-        bulk_scan_request(ahead->scan, BULK_SCAN_PATIENT);
+        bulk_scan_request(ahead->scan, PAGES_WAIT_MS);
     } else {
         buf_deinit(&ahead->stack);
     }
