@@ -31,6 +31,7 @@ process_test front_door
 process_test cells
 process_test send_thread
 process_test snapshot "is compressed" /livez
+process_test background_jobs "steady writes"
 process_test catch_up "a restarted Raft follower"
 process_test archive_follow "lists flushes" "retention on S3"
 process_test restore_at "all data types" "a signal removes"

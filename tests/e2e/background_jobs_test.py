@@ -1,0 +1,301 @@
+#!/usr/bin/python3
+# takes: 60 s
+# time limit: 900 s
+"""What each background job reads from RocksDB, in which thread, and how fast.
+
+A case fills one shard with one shape of data, and runs all jobs of its engine on it. Before each
+job, the nodes restart and their files leave the kernel's page cache. The long run repeats each case
+with ten times the data, which is several times the block cache.
+"""
+import collections
+import concurrent.futures
+import contextlib
+import json
+import os
+import pathlib
+import random
+import re
+import threading
+import time
+
+from harness import LONG, Resp, Serve, case, equal, expect, http_get, main, note, wait_until
+from storage_work import GROWTH_MAX, LIMIT_S, Node
+
+MIB = 1 << 20
+SIZE = 15000
+VALUE_SIZE = 200
+# About the bytes that are stored beside a value.
+KEY_OVERHEAD = 40
+ELEMENT_OVERHEAD = 20
+FIELDS = 50
+RATE = 16 * MIB
+READ_FACTOR_MAX = 2.5
+LOOP_SHARE_MAX = 0.02
+# The loop also reads for requests and for flushes of the cluster map.
+OTHER_READS_SIZE = 64 << 10
+# A small reshard can be over before its follower has read ahead of the deletion.
+FOLLOWER_LAG_SIZE = 512 << 10
+# A job may be ahead of its rate by its credit and its last slice.
+BURST_SIZE = 1.1 * MIB
+OPTIONS = ["--shards", 1, "--memory", "128M", "--table-memory", "4M", "--log-keep-bytes", "256K",
+           "--background-rate", RATE, "--request-timeout-ms", 60000]
+
+
+# --- Shapes: each writes `size` values ---
+
+
+def value():
+    return random.randbytes(VALUE_SIZE)
+
+
+def batches(names):
+    return [[word for name in names[start:start + FIELDS] for word in (name, value())]
+            for start in range(0, len(names), FIELDS)]
+
+
+def strings(size):
+    return [("MSET", *pairs) for pairs in batches(range(size))]
+
+
+def mostly_deleted_strings(size):
+    return strings(size) + [("DEL", *range(start + 5, start + FIELDS))
+                            for start in range(0, size, FIELDS)]
+
+
+def small_hashes(size):
+    return [("HSET", pairs[0], *pairs) for pairs in batches(range(size))]
+
+
+def one_large_list(size):
+    return [("RPUSH", "a", *pairs[1::2]) for pairs in batches(range(size))]
+
+
+def one_large_hash(size):
+    return [("HSET", "a", *pairs) for pairs in batches(random.sample(range(size), size))]
+
+
+class Shard:
+    """Two nodes, one of which holds the only shard of keyspace 1."""
+
+    def __init__(self, serve, engine):
+        self.serve = serve
+        self.node = Node(serve, None)
+        self.start()
+        self.node.tool("keyspace", "create", "k", "--number", 1, "--engine", engine,
+                       "--shards", 1, "--rf", 1)
+        self.id, self.holder = self.about()["id"], self.about()["replicas"][0]
+
+    def ask(self, node, path, method="GET", body=None):
+        status, _, answer = http_get(self.serve.http(node), path, method, body=body,
+                                     headers={"Content-Type": "application/json"}, limit_s=LIMIT_S)
+        expect(status < 300, f"{path}: {status} {answer[:200]}")
+        return answer
+
+    def about(self):
+        shards = json.loads(self.ask(1, "/v1/cluster"))["shards"]
+        return max(shards, key=lambda shard: shard["id"])
+
+    def start(self, **options):
+        for node in self.serve.all_nodes():
+            self.serve.start(node, **{"checksum_every_ms": 0, **options})
+        self.serve.wait_ready()
+
+    def restart(self, **options):
+        for process in self.serve.processes.values():
+            process.stop(limit_s=LIMIT_S)
+        self.started = time.monotonic()
+        self.start(**options)
+        self.send([("EXISTS", "other")])
+        for path in self.serve.directory.glob("node*/db/*.sst"):
+            with contextlib.suppress(FileNotFoundError), open(path) as file:
+                os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+    def send(self, commands):
+        with Resp(self.serve.resp(1), limit_s=LIMIT_S) as client:
+            client.ok("SELECT", 1)
+            for start in range(0, len(commands), 20):
+                Node(self.serve, client).send(commands[start:start + 20])
+
+    def metrics(self, node):
+        page = self.ask(node, "/metrics").decode()
+        return {name: float(number)
+                for name, number in re.findall(r"^quorate_(\w+)_total (\S+)$", page, re.M)}
+
+    def metric(self, name):
+        return self.metrics(self.holder)[name]
+
+    def work(self):
+        """Of all nodes together."""
+        work = collections.Counter(seconds=time.monotonic())
+        for node, process in self.serve.processes.items():
+            metrics = self.metrics(node)
+            loop = pathlib.Path(f"/proc/{process.pid}/task/{process.pid}")
+            work.update(
+                workers=metrics["storage_background_read_bytes"],
+                loop=metrics["storage_loop_read_bytes"],
+                loop_disk=int((loop / "io").read_text().split("\nread_bytes:")[1].split()[0]),
+                steps=sum(metrics[f"storage_{kind}"]
+                          for kind in ("seeks", "scanned_rows", "skipped_rows")),
+                cpu_s=(int((loop / "schedstat").read_text().split()[0]) / 1e9 +
+                       metrics["background_cpu_seconds"]))
+        return dict(work)
+
+    def work_since(self, before):
+        return {kind: count - before[kind] for kind, count in self.work().items()}
+
+
+# --- Jobs ---
+
+
+def backup(shard):
+    shard.node.tool("backup", shard.serve.directory / "backup")
+
+
+def row_backup(shard):
+    cut = json.loads(shard.ask(shard.holder, f"/v1/cluster/shards/{shard.id}/cut", "POST",
+                               '{"rows":true}'))["cut"]
+    port, page = shard.serve.http(shard.holder), 0
+    while http_get(port, f"/v1/cluster/cuts/{cut}/rows?page={page}", limit_s=LIMIT_S)[0] == 200:
+        page += 1
+    shard.ask(shard.holder, f"/v1/cluster/cuts/{cut}", "DELETE")
+    shard.row_count = shard.metric("storage_scanned_rows")
+
+
+def refill(shard):
+    """A snapshot or a state transfer."""
+    shard.node.tool("keyspace", "alter", "k", "--rf", 2)
+    wait_until(lambda: len(shard.about()["replicas"]) == 2, LIMIT_S, "the replica is filled")
+
+
+def checksum(shard):
+    wait_until(lambda: shard.metric("storage_scanned_rows") >= 0.98 * shard.row_count,
+               LIMIT_S, "a round of checksums has read all rows")
+
+
+def scrub(shard):
+    shard.send([("SET", "other", 1)])
+    wait_until(lambda: shard.metric("copy_comparisons") > 0, LIMIT_S, "a round has ended")
+
+
+def reshard(shard):
+    shard.node.tool("reshard", "k", "--shards", 2)
+
+
+JOBS = {"raft": (backup, row_backup, refill, checksum, reshard),
+        "leaderless": (backup, refill, scrub, reshard)}
+RATES = {refill: RATE, checksum: RATE / 16, scrub: RATE / 4}
+# These run on both replicas. Each one also answers the scrub of the other.
+READERS = {checksum: 2, scrub: 4, reshard: 2}
+# NEEDSWORK: a backup reads records in key order, twice, and a block for each run of pages. So these
+# shapes exceed READ_FACTOR_MAX once they outgrow the block cache.
+SCATTERED_FACTORS_MAX = {small_hashes: 3, one_large_hash: 17}
+
+
+def run_job(shard, job):
+    is_periodic = job in (checksum, scrub)
+    shard.restart(checksum_every_ms=700 if is_periodic else 0)
+    before = shard.work()
+    if is_periodic:  # It may have begun already.
+        before.update(workers=0, steps=0, seconds=shard.started)
+    job(shard)
+    return shard.work_since(before)
+
+
+def check_job(engine, shape, size, job, work):
+    read = work["workers"] + work["loop"]
+    row_size = VALUE_SIZE + (KEY_OVERHEAD if "strings" in shape.__name__ else ELEMENT_OVERHEAD)
+    factor = read / (READERS.get(job, 1) * size * row_size)
+    in_loop = work["loop"]
+    if job is reshard:  # Applying its entries reads rows again, from the page cache.
+        in_loop = min(in_loop, work["loop_disk"])
+    text = (f"{job.__name__} of {size} values: {factor:.2f} times the data, "
+            f"{100 * in_loop / max(read, 1):.1f} % in the loop, {work['steps']:.0f} steps")
+    note(text)
+    is_scattered = (engine, job) == ("raft", backup) and shape in SCATTERED_FACTORS_MAX
+    expect(0 < factor <= (SCATTERED_FACTORS_MAX[shape] if is_scattered else READ_FACTOR_MAX), text)
+    slack = FOLLOWER_LAG_SIZE if (engine, job) == ("raft", reshard) else OTHER_READS_SIZE
+    expect(in_loop <= LOOP_SHARE_MAX * read + slack, f"{text}: {work}")
+    if job in RATES and shape is not mostly_deleted_strings:
+        expect(size * VALUE_SIZE <= BURST_SIZE + RATES[job] * work["seconds"], f"too fast: {work}")
+
+
+def check_jobs(engine, shape, size):
+    steps = {}
+    with Serve(2, OPTIONS) as serve:
+        shard = Shard(serve, engine)
+        shard.send(shape(size))
+        for job in JOBS[engine]:
+            work = run_job(shard, job)
+            check_job(engine, shape, size, job, work)
+            steps[job.__name__] = work["steps"]
+    return steps
+
+
+def register_shape(engine, shape, long_only=False):
+    @case(f"{engine}, {shape.__name__.replace('_', ' ')}: each job reads little, outside the loop",
+          long_only=long_only)
+    def check():
+        small = check_jobs(engine, shape, SIZE)
+        large = check_jobs(engine, shape, 10 * SIZE) if LONG else {}
+        # Whether a compaction has dropped the deleted rows is a matter of timing.
+        least = 2 * SIZE if shape is mostly_deleted_strings else 0
+        for job, steps in large.items():
+            expect(steps <= GROWTH_MAX * max(small[job], least), f"{job}: {small[job]}, {steps}")
+
+
+def write_until(shard, stop):
+    """Returns the last value of each key."""
+    values = {}
+    while not stop.wait(0.005):
+        batch = {f"w{random.randrange(1000)}": value() for _ in range(10)}
+        shard.send([("SET", *pair) for pair in batch.items()])
+        values.update(batch)
+    return values
+
+
+def register_engine(engine):
+    @case(f"{engine}: a reshard at --reshard-pace 1 takes a small part of a core")
+    def paced():
+        with Serve(1, [*OPTIONS, "--reshard-pace", 1]) as serve:
+            shard = Shard(serve, engine)
+            shard.send(strings(4 * SIZE))
+            shard.node.tool("reshard", "k", "--shards", 4, "--no-wait")
+            wait_until(lambda: shard.metric("background_slices") > 0, LIMIT_S, "it begins")
+            before = shard.work()
+            time.sleep(3)
+            work = shard.work_since(before)
+            note(work)
+            expect(work["cpu_s"] <= 0.3 + 0.02 * work["seconds"], work)
+            expect(shard.metric("storage_scanned_rows") < 3 * SIZE, "it was not paced")
+
+    @case(f"{engine}: the jobs end under steady writes, and lose none")
+    def busy():
+        stop = threading.Event()
+        with Serve(2, OPTIONS) as serve, concurrent.futures.ThreadPoolExecutor() as pool:
+            shard = Shard(serve, engine)
+            shard.send(small_hashes(SIZE))
+            shard.restart(checksum_every_ms=200)
+            writer = pool.submit(write_until, shard, stop)
+            try:
+                for job in (backup, refill, reshard):
+                    job(shard)
+            finally:
+                stop.set()
+            values = writer.result()
+            with Resp(serve.resp(2), limit_s=LIMIT_S) as client:
+                client.ok("SELECT", 1)
+                equal(client.ok("MGET", *values), list(values.values()))
+
+
+register_shape("raft", strings, long_only=True)
+register_shape("raft", mostly_deleted_strings, long_only=True)
+register_shape("raft", small_hashes)
+register_shape("raft", one_large_list, long_only=True)
+register_shape("raft", one_large_hash)
+register_shape("leaderless", strings)
+register_shape("leaderless", mostly_deleted_strings, long_only=True)
+register_shape("leaderless", small_hashes, long_only=True)
+for each in JOBS:
+    register_engine(each)
+
+main()
