@@ -585,6 +585,7 @@ static int open_in(const char *directory,
     if (rocks->loader != NULL) {
         rocks_loader_note_open(rocks->loader, rocks->db);
         rocks->reclaimer = reclaimer_new(directory, rocks->db, rocks_loader_pace(rocks->loader));
+        reclaimer_note_options(rocks->reclaimer, rocks->options);
         rocks->filter =
             rocks_filter_new(rocks->db, rocks_loader_pace(rocks->loader), mode.filter_size);
     }
