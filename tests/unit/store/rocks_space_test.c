@@ -28,16 +28,22 @@ struct bench {
     struct engine *table;
 };
 
-static void open_engines(struct bench *bench)
+static void open_engines_with(struct bench *bench, bool starts_paused)
 {
     char error[512];
     const struct table_options options = {.memory_max = (size_t)32 * 1024 * 1024,
                                           .flusher = flush_thread_init(&bench->flusher)};
     const struct rocks_settings settings = {.urgency = &bench->flusher.urgency,
+                                            .starts_paused = starts_paused,
                                             .cache_size = (size_t)1024 * 1024};
     REQUIRE(rocks_open_below_table(bench->directory.path, &settings, &bench->rocks, error,
                                    sizeof error) == Q_OK);
     bench->table = table_new(bench->rocks, &options);
+}
+
+static void open_engines(struct bench *bench)
+{
+    open_engines_with(bench, false);
 }
 
 static void close_engines(struct bench *bench)
@@ -212,6 +218,25 @@ TEST(a_flush_that_spans_the_last_level_is_split_before_it_is_compacted)
     EXPECT(files_before_last_compaction(true) > 2);
 }
 
+TEST(after_a_paused_start_compactions_begin_when_there_is_space)
+{
+    struct bench bench;
+    temporary_directory_make(&bench.directory);
+    open_engines_with(&bench, true);
+    for (int i = 0; i < 6; i++) {
+        write_rows(&bench, 1, ENGINE_PUT, VALUE_SIZE);
+        flush(&bench);
+    }
+    EXPECT(is_about(rocks_usage(bench.rocks).size, 6 * ALL));
+    rocks_reclaim(bench.rocks, (struct reclaim_order){.free = AMPLE});
+    for (int i = 0; i < 60000 && rocks_usage(bench.rocks).size > 2 * ALL; i++) {
+        (void)usleep(1000);
+    }
+    EXPECT(is_about(rocks_usage(bench.rocks).size, ALL));
+    close_engines(&bench);
+    temporary_directory_remove(&bench.directory);
+}
+
 TEST(the_manifest_has_a_size_limit)
 {
     rocksdb_options_t *options = rocks_options_new(ALL);
@@ -383,6 +408,7 @@ TEST_MAIN(CASE(the_last_reader_of_compacted_files_does_not_wait_for_their_deleti
           CASE(overwritten_values_are_compacted_when_the_database_is_to_stay_small),
           CASE(a_compaction_runs_if_the_live_rows_fit_although_the_estimates_margin_does_not),
           CASE(a_flush_that_spans_the_last_level_is_split_before_it_is_compacted),
+          CASE(after_a_paused_start_compactions_begin_when_there_is_space),
           CASE(the_manifest_has_a_size_limit),
           CASE(values_that_became_small_are_garbage_and_only_what_stays_needs_room),
           CASE(ranges_of_dead_bytes_stay_disjoint_and_keep_their_sum))
