@@ -242,10 +242,15 @@ def doctor_says():
         write_mib(fleet, 40)
         # The data, as much for a compaction, 32 MiB, an eighth of these two, and the log.
         missing = 40 + (40 + 32) * 9 // 8 + 4 - 64
-        needed = wait_until(lambda: (mib := fleet.needed_mib(3)) >= missing and mib, LIMIT_S,
-                            "the doctor says how much is missing")
-        note(f"{needed} MiB")
-        expect(needed < 80, f"{needed} MiB are far too much")
+        answers = []
+
+        def has_settled():
+            """Sizes lag behind the writes, and can count a flush twice just after its end."""
+            answers.append(fleet.needed_mib(3))
+            return missing - 1 <= answers[-1] < missing + 16
+        wait_until(has_settled, LIMIT_S, "the doctor says how much is missing")
+        needed = answers[-1]
+        note(f"{list(dict.fromkeys(answers))} MiB")
         equal(fleet.events("replica_dropped"), [])
         mount("-o", f"remount,size={64 + needed}m", fleet.disks[3])
         fleet.await_return()
