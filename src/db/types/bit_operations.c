@@ -233,7 +233,7 @@ static int merge_source(struct merge *merge, size_t index)
     struct string_piece piece = {0};
     int err = string_open(merge->work.machine, merge->keys[index], &source);
     /* Each window reads the whole row again. The caller checks the work. */
-    (void)work_read(&merge->work, WORK_ROW, source.value.contents.size / 16);
+    (void)work_read(&merge->work, WORK_ROW, source.value.contents.size);
     err = err == Q_OK ? string_next_piece(&source, merge->resume_at[index], &piece) : err;
     while (err == Q_OK && piece.bytes.size > 0 && piece.offset < end) {
         merge_piece(merge, piece);

@@ -118,6 +118,19 @@ TEST(bitop_builds_a_result_above_the_memory_limit_only_from_version_5_on)
     bench_close(&bench);
 }
 
+TEST(bitop_counts_a_source_in_one_row_as_work_for_each_window_that_reads_it)
+{
+    struct bench bench;
+    open_with_bitmap(&bench);
+    EXPECT(line_says(&bench, RESP2, "SETBIT small 33554431 1", ":0"));
+    EXPECT(line_says(&bench, RESP2, "BITOP OR row small", ":4194304"));
+    EXPECT(line_says(&bench, RESP2, "SETBIT c 134217728 1", ":0"));
+    const uint64_t before = bench.machine.work_steps;
+    EXPECT(line_says(&bench, RESP2, "BITOP OR d c row", ":16777217"));
+    EXPECT(bench.machine.work_steps - before >= 4 * (4 * MIB / 16));
+    bench_close(&bench);
+}
+
 TEST(without_a_memory_limit_a_large_result_is_still_written_early)
 {
     static const char *const lines[] = {"BITOP NOT c c", "COPY c d"};
@@ -163,5 +176,6 @@ TEST_MAIN(CASE(commands_on_a_sparse_bitmap_take_little_memory_and_work),
           CASE(commands_that_need_the_whole_value_are_refused_and_change_nothing),
           CASE(the_limit_is_that_of_the_request),
           CASE(bitop_builds_a_result_above_the_memory_limit_only_from_version_5_on),
+          CASE(bitop_counts_a_source_in_one_row_as_work_for_each_window_that_reads_it),
           CASE(without_a_memory_limit_a_large_result_is_still_written_early),
           CASE(one_command_edits_more_chunks_than_a_value_of_16_mib_has))
