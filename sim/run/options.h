@@ -94,6 +94,7 @@
       "steps after which a script is suspended; adds clients that kill long ones")                 \
     X(bool, functions, "functions", 0, 1, 0, "clients that load and call a function")              \
     X(bool, expiry_hold, "expiry_hold", 0, 1, 0, "a client that holds and resumes expiry")         \
+    X(uint64_t, memory_room, "memory_room", 0, 1073741824, 0, "larger commands reserve")           \
     X(uint64_t, command_memory, "command_memory", 0, 1073741824, 0, "lowest limit; 0 = none")      \
     X(bool, cachers, "cachers", 0, 1, 0, "clients that cache keys under CLIENT TRACKING")          \
     X(bool, mover, "mover", 0, 1, 0, "a client that MOVEs keys to `database`")                     \

@@ -55,13 +55,27 @@ static void send_copy(struct actor *actor, uint32_t round)
     }
 }
 
+/* SORT_RO is a large read with a small reply. Between two writes, it is served at the second. */
+static void send_count(struct actor *actor, uint32_t round)
+{
+    const bool is_between_writes = prng_chance(&actor->prng, 1, 2);
+    if (is_between_writes) {
+        actor_say(actor, "DEL {large}none");
+    }
+    actor_say(actor, "SORT_RO {large}stored%u ALPHA LIMIT 0 1", round);
+    if (is_between_writes) {
+        actor_say(actor, "DEL {large}none");
+    }
+    actor_say(actor, "LLEN {large}stored%u", round);
+}
+
 static void act(struct actor *actor)
 {
     struct large_commands *state = &actor->world->large_commands;
     switch ((enum step)state->step) {
     case STEP_FILL: send_fill(actor, state); return;
     case STEP_STORE: send_store(actor, state); return;
-    case STEP_COUNT_STORED: actor_say(actor, "LLEN {large}stored%u", state->round); return;
+    case STEP_COUNT_STORED: send_count(actor, state->round); return;
     case STEP_COPY: send_copy(actor, state->round); return;
     case STEP_COUNT_COPY: actor_say(actor, "LLEN {large}copy%u", state->round); return;
     }

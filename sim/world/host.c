@@ -330,6 +330,7 @@ void host_turn(struct host *host)
                                       : prng_between(&world->prng, 10, 2000) * MILLISECOND);
         return;
     }
+    host_memory_check(host);
     host_access_start(host);
     front_turn(&host->front);
     host_follow_links(host);

@@ -19,6 +19,7 @@
 #include "sim/world/engine.h"
 #include "sim/world/events.h"
 #include "sim/world/host_limits.h"
+#include "sim/world/host_memory.h"
 #include "sim/world/limits.h"
 #include "wire/frame.h"
 
@@ -107,6 +108,7 @@ struct host {
     /* The process; node is NULL while it is down. */
     struct node *node;
     struct env env;
+    struct host_memory memory;
     struct front front;
     struct session *idle[IDLE_MAX]; /* Of clients that never say a word. */
     uint64_t incarnation;           /* Counts processes. */

@@ -95,6 +95,8 @@ static void set_node_options(struct host *host, struct node_options *out)
         .log_retain_min = options->log_retain_min,
         .hint_bytes_max = options->hints ? LOG_KEEP_BYTES : 0,
         .log_memory_max = log_memory_max_of(host),
+        .window_bytes_max = log_memory_max_of(host) / 4,
+        .pieces_bytes_max = log_memory_max_of(host),
         .command_memory_max = command_memory_of(host),
         .wal_segment_size = options->wal_segment_size,
         .append_size_max = options->append_size_max,
@@ -221,6 +223,7 @@ static bool start_node(struct host *host)
     host->env.files = disk_files(host->disk);
     host->env.engine = host->engine;
     cold_engine_attach(host);
+    host_memory_start(host, &options);
     host->is_in_start = true;
     const int err = node_start(&options, &host->env, &host->node, error, sizeof error);
     host->is_in_start = false;

@@ -1,6 +1,7 @@
 #include "base/budget.h"
 
 #include "base/check.h"
+#include "base/ledger.h"
 
 /* One holder may take so much of what is left; 64 such steps leave a third of it. */
 #define SHARE 64
@@ -25,6 +26,9 @@ void budget_hold(struct budget *budget, struct budget_holder *holder, size_t siz
     const size_t now = taken(holder);
     Q_CHECK(budget->used >= before);
     budget->used = budget->used - before + now;
+    if (budget->ledger != NULL && (budget->large == NULL || budget->large == holder)) {
+        budget->large = size > budget->limit / 2 ? holder : NULL;
+    }
     if (before > 0 && (now == 0 || moved)) {
         list_remove(&holder->link);
         budget->holder_count--;
@@ -40,13 +44,14 @@ void budget_leave(struct budget *budget, struct budget_holder *holder)
     budget_hold(budget, holder, 0, true);
 }
 
-static struct budget_holder *choose(const struct budget *budget)
+static struct budget_holder *choose(const struct budget *budget, bool only_stalled)
 {
     struct budget_holder *most = NULL;
     struct list *link = budget->holders.next;
     for (size_t i = 0; i < BUDGET_CHOICE && link != &budget->holders; i++) {
         struct budget_holder *holder = LIST_ITEM(link, struct budget_holder, link);
-        if (most == NULL || holder->size > most->size) {
+        if ((most == NULL || holder->size > most->size) &&
+            (only_stalled ? holder->is_stalled(holder) : holder != budget->large)) {
             most = holder;
         }
         link = link->next;
@@ -54,20 +59,27 @@ static struct budget_holder *choose(const struct budget *budget)
     return most;
 }
 
-void budget_make_room(struct budget *budget)
+static void dismiss(struct budget *budget, bool only_stalled)
 {
-    struct budget_holder *holder = choose(budget);
+    struct budget_holder *holder = budget->ledger != NULL ? choose(budget, true) : NULL;
+    holder = holder != NULL || only_stalled ? holder : choose(budget, false);
     if (holder != NULL) {
         budget->given_up++;
         holder->give_up(holder);
-        Q_CHECK(budget->used == 0 || choose(budget) != holder);
+        Q_CHECK(budget->used == 0 || choose(budget, false) != holder);
     }
+}
+
+void budget_make_room(struct budget *budget)
+{
+    dismiss(budget, budget->large != NULL);
 }
 
 void budget_enforce(struct budget *budget)
 {
-    while (budget->used > budget->limit && budget->holder_count > 1) {
-        budget_make_room(budget);
+    while (budget->used > budget->limit && budget->holder_count > 1 &&
+           (budget->large == NULL || budget->used - taken(budget->large) > budget->limit)) {
+        dismiss(budget, false);
     }
 }
 
@@ -83,7 +95,10 @@ bool budget_is_too_small(const struct budget *budget, size_t size)
 
 size_t budget_allowance(const struct budget *budget)
 {
-    const size_t left = budget->limit > budget->used ? budget->limit - budget->used : 0;
+    const size_t limit = budget->ledger != NULL
+                             ? ledger_limit(budget->ledger, LEDGER_CLIENTS, budget->limit)
+                             : budget->limit;
+    const size_t left = limit > budget->used ? limit - budget->used : 0;
     const size_t share = left / SHARE;
     return share > BUDGET_ALLOWANCE_MIN ? share : BUDGET_ALLOWANCE_MIN;
 }

@@ -10,6 +10,9 @@
  * The last holder never has to go: a thing larger than the budget can be sent, if nobody else holds
  * anything.
  *
+ * With a memory ledger (base/ledger.h), one holder of more than half the limit does not count
+ * toward it, because the ledger has made room for that. Holders that are stalled then go first.
+ *
  * Rejected: a fixed limit for each holder (10,000 times a limit that is fair to one is more than
  * there is), and sending away the largest first (that is often who just got a large reply and is
  * reading it as fast as it can).
@@ -34,6 +37,10 @@ struct budget {
     struct list holders; /* Those that use some of it; who moved last is the last. */
     size_t holder_count;
     uint64_t given_up; /* So many holders had to go. */
+    struct memory_ledger
+        *ledger; /* Borrowed; may be NULL. Its limit for clients lowers the allowance. */
+    struct budget_holder *large; /* The one that does not count, or NULL. */
+    bool has_waiters;            /* Some holder may wait for a claim in that ledger. */
 };
 
 /* Embedded in what holds memory. All zero: holds nothing. */
@@ -42,6 +49,8 @@ struct budget_holder {
     size_t size;
     /* It has to go: releases what it holds, by budget_hold or budget_leave, before it returns. */
     void (*give_up)(struct budget_holder *holder);
+    /* Whether its client has stopped reading. Needed only with a ledger. */
+    bool (*is_stalled)(struct budget_holder *holder);
 };
 
 void budget_init(struct budget *budget, size_t limit);

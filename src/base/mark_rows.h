@@ -217,6 +217,8 @@
     X(MACHINE_COMMIT_TO_PURGE, "a batch is cut because keys are to be removed at their time")      \
     X(METER_UNDOES, "a command passes its memory limit and is undone")                             \
     X(COLLECTION_SPILLS, "a new collection writes its pages before its entry ends")                \
+    X(LEDGER_CLAIM_WAITS, "a large command has to wait for memory")                                \
+    X(ENTRY_AWAITS_MEMORY, "an entry is undone until there is memory for it")                      \
     X(ENTRY_SUSPENDED, "an entry that writes its pages early is suspended")                        \
     X(MACHINE_EXPIRED_MET, "an operation meets a key whose time has come")                         \
     X(LAYOUT_COUNTS_LATER, "an entry leaves keys of an upgraded shard to be counted")              \

@@ -4,6 +4,7 @@
 #include "base/os/clock.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
+#include "net/connection_memory.h"
 #include "net/listener_private.h"
 
 #include <netinet/in.h>
@@ -65,6 +66,7 @@ uint64_t connection_active_ms(const struct connection *connection)
 static void tell_owner_closed(struct connection *connection)
 {
     admission_release(connection);
+    connection_release_request(connection);
     connection_tls_end(connection);
     read_ahead_clear(&connection->ahead);
     if (connection->session != NULL) {
@@ -135,6 +137,9 @@ static void account(struct connection *connection)
                         (connection->tls != NULL ? connection->tls->out.capacity : 0);
     budget_hold(budget, &connection->held, size, connection->has_moved);
     connection->has_moved = false;
+    if (budget->ledger != NULL) {
+        connection_reserve_request(connection);
+    }
     budget_enforce(budget);
 }
 
@@ -442,7 +447,8 @@ static void tell_overrun(struct connection *connection)
 
 static bool wants_input(const struct connection *connection)
 {
-    if (connection->is_finished || handshake_is_queued(connection) || is_drained(connection)) {
+    if (connection->is_finished || connection->awaits_memory || handshake_is_queued(connection) ||
+        is_drained(connection)) {
         return false;
     }
     if (reads_ahead(connection)) {
@@ -684,6 +690,7 @@ void connection_accept(struct listener *listener, int fd)
     struct connection *connection = heap_alloc(sizeof *connection);
     connection->listener = listener;
     connection->held.give_up = give_up;
+    connection->held.is_stalled = connection_is_stalled;
     loop_work_init(&connection->work, flush);
     list_init(&connection->handshake_link);
     list_append(&listener->connections, &connection->link);

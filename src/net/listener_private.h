@@ -48,14 +48,16 @@ struct connection {
     struct buf writing;      /* Owned. Lent to uv_write or the send thread while is_writing. */
     struct read_ahead ahead; /* Owned. Input that the owner has not been given yet. */
     struct budget_holder held;
-    uint64_t heard_ms; /* When the last byte came. */
-    uint64_t moved_ms; /* When output was last empty or moved. */
-    bool has_moved;    /* Something came or went since `held` was looked at. */
+    size_t reserved_size; /* Of the arriving request, when it was last granted memory; or 0. */
+    uint64_t heard_ms;    /* When the last byte came. */
+    uint64_t moved_ms;    /* When output was last empty or moved. */
+    bool has_moved;       /* Something came or went since `held` was looked at. */
     bool is_writing;
     bool is_in_send_thread; /* The write is the send thread's, so the socket must stay open. */
     bool is_reading;
-    bool is_held;     /* The owner was full, or output passed output_stop: resume it. */
-    bool is_finished; /* The client sent its end of file. */
+    bool awaits_memory; /* It does not read until its claim is granted. */
+    bool is_held;       /* The owner was full, or output passed output_stop: resume it. */
+    bool is_finished;   /* The client sent its end of file. */
     bool is_gone;   /* The socket has broken: its input is still served, and output is discarded. */
     bool is_probed; /* Whether it has gone (connection_owner). */
     bool is_leaving; /* Our side is shut down; what comes is thrown away until the client ends. */

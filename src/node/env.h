@@ -53,6 +53,7 @@ struct env {
     struct files *files;
     struct engine *engine;
     const struct fetcher *fetcher; /* Borrowed. NULL = reads wait in the node's thread. */
+    struct memory_ledger *ledger;  /* Borrowed (base/ledger.h). NULL = nothing waits for memory. */
     /* CLOCK_BOOTTIME-like milliseconds; never goes back. */
     uint64_t (*monotonic_ms)(void *context);
     /* Milliseconds since 1970; may jump. Only hybrid logical clocks and request ids look at it. */
@@ -74,14 +75,6 @@ struct env {
     /* Messages and a job that would wait for the end of the turn leave now. It may call
      * node_peer_changed. */
     void (*flush)(void *context);
-    /* Shrinks the caches for a command that takes so many bytes; 0 restores them. It may wait for a
-     * flush. May be NULL. */
-    void (*lend_memory)(void *context, uint64_t bytes);
-    /* Keeps the engine's compactions from holding much memory. Pausing may wait for one to end. May
-     * be NULL. */
-    void (*pause_compactions)(void *context, bool is_paused);
-    /* Measures the bytes of the memory budget that are unused now. May be NULL. */
-    uint64_t (*unused_memory)(void *context);
 };
 
 #endif

@@ -33,6 +33,7 @@
 #include "node/links/nonmembers.h"
 #include "node/links/pieces.h"
 #include "node/links/upgrade.h"
+#include "node/memory_turn.h"
 #include "node/node.h"
 #include "node/raft/archive_holds.h"
 #include "node/raft/checksum.h"
@@ -249,6 +250,7 @@ static void run_turn(struct node *node)
         compaction_tick(node->control);
         log_sender_turn(node->groups);
     }
+    node_memory_turn(node);
     start_log(node);
 }
 
@@ -270,7 +272,7 @@ uint64_t node_next_deadline(const struct node *node)
     if (schedule_has_work(node->groups) || lanes_have_work(node->router)) {
         return node->ctx->now_ms;
     }
-    uint64_t at_ms = UINT64_MAX;
+    uint64_t at_ms = ledger_deadline(node->ctx->ledger);
     MEMBERSHIP_TASKS(NOTE_DEADLINE)
     REQUEST_TASKS(NOTE_DEADLINE)
     if (node->ctx->booted) {

@@ -18,8 +18,6 @@
 #define LOOK_EVERY_MS 50
 /* An empty buffer of the log or of a peer keeps at most this part of the budget. */
 #define KEPT_BUFFER_PART 256
-/* This part of the budget is left to the program's own pages and to other threads. */
-#define HEADROOM_PART 16
 
 struct allocator_trimmer {
     uv_check_t check;    /* Runs in every turn, and wakes no idle loop. */
@@ -156,11 +154,9 @@ uint64_t allocator_resident_size(void)
     return read_resident(true);
 }
 
-uint64_t allocator_unused(uint64_t budget)
+uint64_t allocator_anonymous_size(void)
 {
-    const uint64_t used = read_resident(false);
-    const uint64_t usable = budget - budget / HEADROOM_PART;
-    return used != 0 && used < usable ? usable - used : 0;
+    return read_resident(false);
 }
 
 static uint64_t microseconds_of(struct timeval time)

@@ -38,9 +38,8 @@ void allocator_set_short(bool is_short);
 
 /* Bytes of the process that are in memory; 0 when the kernel does not tell. */
 uint64_t allocator_resident_size(void);
-/* The bytes that the process can still allocate within `budget`; 0 when the kernel does not tell.
- */
-uint64_t allocator_unused(uint64_t budget);
+/* The same without the pages of files, which the kernel can drop. */
+uint64_t allocator_anonymous_size(void);
 /* For INFO. */
 struct process_usage allocator_process_usage(void);
 

@@ -258,7 +258,7 @@ static void *run_cell(void *context)
     struct server *server = context;
     log_as(&server->config, server->place.cell);
     struct allocator_trimmer *trimmer = NULL; /* With a budget, the first cell's serves all. */
-    if (server->place.process->memory.size == 0) {
+    if (server->place.process->memory.trim_size == 0) {
         allocator_take_own_arena();
         trimmer = allocator_trimmer_new(server->loop, 0);
     }
@@ -284,7 +284,7 @@ void process_run(struct process *process, const struct server_hooks *hooks)
     struct server *first = process->cells[0];
     struct probe *probe = probe_new(first->loop, process->config.probe_socket);
     struct allocator_trimmer *trimmer =
-        allocator_trimmer_new(first->loop, process->config.memory.size);
+        allocator_trimmer_new(first->loop, process->config.memory.trim_size);
     log_as(&process->config, 0);
     server_run(first);
     allocator_trimmer_free(trimmer);

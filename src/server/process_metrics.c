@@ -102,6 +102,7 @@ static void print_memory(const struct server *server, struct buf *out)
     metrics_number(out, "quorate_log_memory_stalls_total", "counter",
                    "Times that the node waited for a flush to keep them within it.",
                    (double)log.stalls);
+    memory_host_print(server, out);
     if (server->place.cell == 0) {
         metrics_number(out, "quorate_memory_budget_bytes", "gauge",
                        "Memory budget of the process; 0 if it has none.", (double)budget->size);

@@ -260,7 +260,7 @@ static int run(struct invocation *invocation, const struct config *config)
         log_event(LOG_WARN, "insecure", "reason=\"%s\"",
                   "--insecure: ports may be reachable without TLS or without a password");
     }
-    allocator_configure(config->memory.size);
+    allocator_configure(config->memory.trim_size);
     struct process *process = NULL;
     char error[1024];
     const int result = open_process(config, &process, error, sizeof error);

@@ -38,12 +38,6 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-/* Parts of the memory budget: for the input rows of a compaction, and for a whole compaction that
- * runs beside a large command. */
-#define COMPACTION_PART       7
-#define SMALL_COMPACTION_PART 32
-#define PAUSING_BUDGET_MAX    ((uint64_t)2 << 30)
-
 static uint64_t monotonic_ms(void *context)
 {
     (void)context;
@@ -139,6 +133,7 @@ static void turn(void *context)
     server_begin_turn(server);
     node_turn(server->node);
     front_turn(&server->front);
+    memory_host_turn(server);
     if (gathering_is_on(server->node->groups)) {
         loop_yield(server->loop); /* The clients and peers that it polls for may share its core. */
     }
@@ -317,9 +312,7 @@ static int open_engines(struct server *server, uint64_t hash_seed, char *error, 
                                             .process_reasons = server->place.compaction_reasons,
                                             .cache_size = budget->block_cache,
                                             .starts_paused = storage_watch_is_tight(server),
-                                            .level0_rows_max = budget->size / COMPACTION_PART,
-                                            .small_compaction_max =
-                                                budget->size / SMALL_COMPACTION_PART};
+                                            .level0_rows_max = budget->compaction_rows};
     const int result = rocks_open_below_table(path, &settings, &server->rocks, error, error_size);
     if (result == Q_OK) {
         const struct table_options options = {.memory_max = server->config.table_memory,
@@ -332,44 +325,6 @@ static int open_engines(struct server *server, uint64_t hash_seed, char *error, 
         server->fetch_threads = fetch_threads_new(server->loop, server->rocks, &server->node);
     }
     return result;
-}
-
-/* The write-back cache shares the memory for commands. It keeps a quarter of its size, and less
- * only while a command is near the limit: `bytes` includes an eighth of that as room to grow. */
-static void lend_memory(void *context, uint64_t bytes)
-{
-    struct server *server = context;
-    const uint64_t usual = server->config.table_memory;
-    const uint64_t limit = server->config.memory.command;
-    const uint64_t least = bytes > limit ? usual / 16 : usual / 4;
-    const uint64_t left = bytes + least < limit ? limit - bytes : least;
-    table_resize(server->table, bytes > 0 && left < usual ? left : usual);
-    allocator_set_short(bytes > 0);
-}
-
-/* Not with cells, which divide the limit and share the thread for compactions. Nor with a large
- * budget, of which a quarter is outside the limit while the largest value stays at 16 MiB. */
-static bool must_pause_compactions(const struct config *config)
-{
-    return config->cell_count == 1 && config->memory.size < PAUSING_BUDGET_MAX;
-}
-
-static void pause_compactions(void *context, bool is_paused)
-{
-    struct server *server = context;
-    if (is_paused) {
-        rocks_pause_compactions(server->rocks);
-        allocator_release(); /* For the pages of a compaction that has just ended. */
-    } else {
-        rocks_resume_compactions(server->rocks);
-    }
-}
-
-/* Cells divide it as they do the limit. */
-static uint64_t unused_memory(void *context)
-{
-    const struct memory_budget *budget = &((const struct server *)context)->config.memory;
-    return allocator_unused(budget->size) / (meter_limit_of_budget(budget->size) / budget->command);
 }
 
 int server_start_node(struct server *server, char *error, size_t error_size)
@@ -388,6 +343,8 @@ int server_start_node(struct server *server, char *error, size_t error_size)
     options->entry_memory_max =
         meter_ceiling_of_limit(meter_limit_of_budget(server->config.memory.size));
     options->log_pending_max = server->config.memory.log_pending;
+    options->window_bytes_max = server->config.memory.peer_window;
+    options->pieces_bytes_max = server->config.memory.peer_pieces;
     options->changes_bytes_max = server->config.memory.changes;
     options->stream_history_max = server->config.memory.stream_history;
     int result = server->place.cell == 0 ? rocks_check_library(error, error_size) : Q_OK;
@@ -395,6 +352,7 @@ int server_start_node(struct server *server, char *error, size_t error_size)
     if (result != Q_OK) {
         return result;
     }
+    memory_host_init(server);
     server->files = os_files_new(server->config.data_directory);
     server->env = (struct env){
         .context = server,
@@ -410,9 +368,7 @@ int server_start_node(struct server *server, char *error, size_t error_size)
         .log_start = log_start,
         .log_read_start = log_reader_start,
         .flush = flush,
-        .lend_memory = lend_memory,
-        .pause_compactions = must_pause_compactions(&server->config) ? pause_compactions : NULL,
-        .unused_memory = unused_memory,
+        .ledger = &server->memory.ledger,
     };
     const struct rescue_disk disk = {server->files, server->table, options->wal_segment_size};
     result = rescue_alone_finish(&disk, error, error_size);
@@ -439,6 +395,7 @@ void server_stop_node(struct server *server)
     node_free(server->node);
     server->node = NULL;
     if (server->table != NULL) {
+        memory_host_stop(server);
         if (server->table->ops->flush(server->table, true) != Q_OK) {
             log_event(LOG_WARN, "flush_failed", "reason=\"%s\"",
                       "the log will be replayed at the next start");

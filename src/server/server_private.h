@@ -19,6 +19,7 @@
 #include "server/flush_thread.h"
 #include "server/history_recorder.h"
 #include "server/log_reader.h"
+#include "server/memory_host.h"
 #include "server/password_worker.h"
 #include "server/server.h"
 #include "server/storage_watch.h"
@@ -75,6 +76,7 @@ struct server {
     struct flush_thread ingest_thread;
     struct fetch_threads *fetch_threads;
     struct storage_watch storage;
+    struct memory_host memory;
     struct node *node;
     struct env env;
     struct front front;

@@ -1,95 +1,107 @@
 #include "store/compaction_gate.h"
 
-#include "base/min_max.h"
-#include "base/os/clock.h"
+#include "base/check.h"
 
-#include <unistd.h>
-
-/* Waiting by polling takes CPU time, which net/keepalive.h needs to see in order to send BUSY for
- * the event loop. With a condition variable, a long wait would cause elections. */
-#define POLL_US 500
 /* A row takes about so many times its size until the compaction ends: in the block that it came
  * from, and in the output's buffers, which grow by doubling. */
 #define ROW_COPIES 6
 
-/* False if the flag is still set after the longest wait. */
-static bool wait_until_clear(const struct compaction_gate *gate, const atomic_bool *flag)
+static void lock(struct compaction_gate *gate)
 {
-    const uint64_t until_ms = clock_monotonic_ms() + gate->wait_max_ms;
-    while (atomic_load(flag)) {
-        if (clock_monotonic_ms() >= until_ms) {
-            return false;
-        }
-        (void)usleep(POLL_US);
-    }
-    return true;
+    Q_CHECK(pthread_mutex_lock(&gate->mutex) == 0);
 }
 
-void compaction_gate_close(struct compaction_gate *gate)
+static void unlock(struct compaction_gate *gate)
 {
-    /* A waiting compaction goes first, or a series of large commands would starve it. */
-    (void)wait_until_clear(gate, &gate->is_waiting);
-    atomic_store(&gate->is_closed, true);
-    if (!atomic_load(&gate->has_outlasted) && !wait_until_clear(gate, &gate->is_blocking)) {
-        atomic_store(&gate->has_outlasted, true);
+    Q_CHECK(pthread_mutex_unlock(&gate->mutex) == 0);
+}
+
+static void admit(struct compaction_gate *gate)
+{
+    const uint64_t most = gate->memory.held > 0 ? gate->terms.growth_max : gate->terms.start_max;
+    if (gate->memory.wanted > 0 && gate->memory.wanted <= most) {
+        gate->memory = (struct compaction_memory){.held = gate->memory.wanted};
+        Q_CHECK(pthread_cond_broadcast(&gate->changed) == 0);
     }
 }
 
-void compaction_gate_open(struct compaction_gate *gate)
+static void reserve(struct compaction_gate *gate)
 {
-    atomic_store(&gate->is_closed, false);
-}
-
-/* False if the gate is closed. Each side sets its own flag before it reads the other's, so at
- * least one of them sees both. */
-static bool try_enter(struct compaction_gate *gate)
-{
-    atomic_store(&gate->is_blocking, true);
-    const bool is_open = !compaction_gate_is_closed(gate);
-    atomic_store(&gate->is_blocking, is_open);
-    return is_open;
-}
-
-static void enter(struct compaction_gate *gate)
-{
-    while (!try_enter(gate)) {
-        atomic_store(&gate->is_waiting, true);
-        if (!wait_until_clear(gate, &gate->is_closed)) {
-            compaction_gate_open(gate); /* The command may be waiting for this compaction. */
-        }
+    const uint64_t base = gate->base_bytes > UINT32_MAX ? gate->unknown_bytes : gate->base_bytes;
+    lock(gate);
+    gate->memory.wanted = base + ROW_COPIES * gate->largest_row;
+    admit(gate);
+    while (gate->memory.wanted > 0) {
+        Q_CHECK(pthread_cond_wait(&gate->changed, &gate->mutex) == 0);
     }
-    atomic_store(&gate->is_waiting, false);
+    unlock(gate);
+}
+
+void compaction_gate_init(struct compaction_gate *gate, uint64_t unknown_bytes)
+{
+    *gate = (struct compaction_gate){.terms = COMPACTION_UNLIMITED, .unknown_bytes = unknown_bytes};
+    Q_CHECK(pthread_mutex_init(&gate->mutex, NULL) == 0);
+    Q_CHECK(pthread_cond_init(&gate->changed, NULL) == 0);
+}
+
+void compaction_gate_deinit(struct compaction_gate *gate)
+{
+    Q_CHECK(pthread_cond_destroy(&gate->changed) == 0);
+    Q_CHECK(pthread_mutex_destroy(&gate->mutex) == 0);
+}
+
+struct compaction_memory compaction_gate_update(struct compaction_gate *gate,
+                                                struct compaction_terms terms)
+{
+    lock(gate);
+    gate->terms = terms;
+    atomic_store(&gate->is_closed, terms.is_urgent);
+    admit(gate);
+    const struct compaction_memory memory = gate->memory;
+    unlock(gate);
+    return memory;
+}
+
+void compaction_gate_drain(struct compaction_gate *gate, uint64_t bytes)
+{
+    const struct compaction_terms finishing = {.growth_max = UINT64_MAX, .is_urgent = true};
+    (void)compaction_gate_update(gate, finishing); /* The loop below reads the result. */
+    lock(gate);
+    while (gate->memory.held > bytes) {
+        Q_CHECK(pthread_cond_wait(&gate->changed, &gate->mutex) == 0);
+    }
+    unlock(gate);
+}
+
+bool compaction_gate_exempts_flush(struct compaction_gate *gate)
+{
+    lock(gate);
+    /* With none of its own, the thread may be asleep at the gate of another cell. */
+    const bool is_running = gate->memory.held > 0 && gate->memory.wanted == 0;
+    const bool is_exempt = gate->terms.is_urgent && !is_running;
+    unlock(gate);
+    return is_exempt;
 }
 
 void compaction_gate_begin(struct compaction_gate *gate, uint64_t base_bytes)
 {
-    atomic_store(&gate->has_outlasted, false);
     gate->base_bytes = base_bytes;
     gate->largest_row = 0;
-    enter(gate);
-}
-
-static bool may_pass(const struct compaction_gate *gate)
-{
-    return gate->base_bytes + ROW_COPIES * gate->largest_row <= gate->small_max;
+    reserve(gate);
 }
 
 void compaction_gate_step(struct compaction_gate *gate, size_t row_size)
 {
-    gate->largest_row = max_u64(gate->largest_row, row_size);
-    const bool is_blocking = atomic_load(&gate->is_blocking);
-    if (!compaction_gate_is_closed(gate)) {
-        if (!is_blocking) {
-            (void)try_enter(gate); /* If it fails, the next step finds the gate closed. */
-        }
-    } else if (may_pass(gate)) {
-        atomic_store(&gate->is_blocking, false);
-    } else if (!is_blocking) {
-        enter(gate);
+    if (row_size > gate->largest_row) {
+        gate->largest_row = row_size;
+        reserve(gate);
     }
 }
 
 void compaction_gate_end(struct compaction_gate *gate)
 {
-    atomic_store(&gate->is_blocking, false);
+    lock(gate);
+    gate->memory.held = 0;
+    Q_CHECK(pthread_cond_broadcast(&gate->changed) == 0);
+    unlock(gate);
 }

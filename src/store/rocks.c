@@ -497,7 +497,8 @@ static void rocks_close(struct engine *engine)
     }
     struct rocks *rocks = rocks_of(engine);
     if (rocks->loader != NULL) {
-        rocks_resume_compactions(engine);
+        /* Wakes a compaction that waits for memory. */
+        (void)compaction_gate_update(rocks_compaction_gate(engine), COMPACTION_UNLIMITED);
     }
     rocks_filter_free(rocks->filter);
     reclaimer_free(rocks->reclaimer);
@@ -750,14 +751,9 @@ void rocks_note_foreground(struct engine *engine, struct rocks_foreground foregr
     rocks_pace_follow(rocks_loader_pace(rocks_of(engine)->loader), foreground);
 }
 
-void rocks_pause_compactions(struct engine *engine)
+struct compaction_gate *rocks_compaction_gate(struct engine *engine)
 {
-    compaction_gate_close(rocks_loader_gate(rocks_of(engine)->loader));
-}
-
-void rocks_resume_compactions(struct engine *engine)
-{
-    compaction_gate_open(rocks_loader_gate(rocks_of(engine)->loader));
+    return rocks_loader_gate(rocks_of(engine)->loader);
 }
 
 const char *rocks_take_filter_error(struct engine *engine)

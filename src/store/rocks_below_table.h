@@ -25,9 +25,6 @@ struct rocks_settings {
      * there and those rows add up to so many bytes, a flush waits for up to 10 s, or 1 s if it is
      * awaited. 0 = no limit. */
     uint64_t level0_rows_max;
-    /* A compaction that holds at most so many bytes goes on beside a closed gate
-     * (store/compaction_gate.h). */
-    uint64_t small_compaction_max;
     /* The engines of a process share one compaction thread, so none may rest in it while another
      * has an urgent compaction. They count their reasons here. Borrowed; NULL = not shared. */
     atomic_uint *process_reasons;
@@ -52,8 +49,7 @@ struct rocks_reads {
 };
 struct rocks_reads rocks_reads_of_thread(void);
 
-/* Close and open the gate of store/compaction_gate.h. Closing may wait for a compaction. */
-void rocks_pause_compactions(struct engine *engine);
-void rocks_resume_compactions(struct engine *engine);
+/* Borrowed until the engine is closed. */
+struct compaction_gate *rocks_compaction_gate(struct engine *engine);
 
 #endif

@@ -42,8 +42,6 @@
 /* The same while a compaction runs and level 0 has reached its memory limit. It does not apply if
  * the event loop is blocked on the flush, because its node would lose its leaderships. */
 #define CROWDED_WAIT_MS 10000
-/* The longest wait of a large command for a compaction, and of a compaction for it. */
-#define GATE_WAIT_MS 10000
 /* The estimate for a compaction of files whose rows are not known. */
 #define UNKNOWN_BYTES (UINT64_MAX / 2)
 
@@ -198,8 +196,7 @@ uint64_t rocks_loader_check_backlog(struct rocks_loader *loader, rocksdb_t *db, 
     bool is_crowded = false;
     const enum compaction_backlog backlog =
         update_backlog(loader, db, is_batching, BACKLOG_FULL, &is_crowded);
-    /* While the gate is closed, the compaction that would empty level 0 cannot begin. */
-    if (backlog != BACKLOG_FULL || compaction_gate_is_closed(&loader->gate)) {
+    if (backlog != BACKLOG_FULL || compaction_gate_exempts_flush(&loader->gate)) {
         return 0;
     }
     const bool may_wait_long = is_crowded && !atomic_load(&loader->urgency->is_awaited);
@@ -429,8 +426,7 @@ struct rocks_loader *rocks_loader_new(const char *directory,
     loader->pace.process_reasons = settings->process_reasons;
     Q_CHECK(pthread_mutex_init(&loader->lock, NULL) == 0);
     loader->level0.memory.limit = settings->level0_rows_max;
-    loader->gate.small_max = settings->small_compaction_max;
-    loader->gate.wait_max_ms = GATE_WAIT_MS;
+    compaction_gate_init(&loader->gate, settings->level0_rows_max);
     rocksdb_compactionfilterfactory_t *factory =
         rocksdb_compactionfilterfactory_create(loader, factory_gone, begin_compaction, filter_name);
     rocksdb_options_set_compaction_filter_factory(options, factory); /* They own it. */
@@ -448,6 +444,7 @@ void rocks_loader_free(struct rocks_loader *loader)
         rocksdb_options_destroy(loader->plain_options);
         rocks_pace_deinit(&loader->pace);
         Q_CHECK(pthread_mutex_destroy(&loader->lock) == 0);
+        compaction_gate_deinit(&loader->gate);
         heap_free(loader);
     }
 }

@@ -53,6 +53,7 @@ struct table {
     bool has_ranges;     /* False only if no layer, nor `sweeping`, has a deleted range. */
     bool has_read_large; /* Since the last write. */
     int failure;
+    size_t grace_size;
     uint64_t grace_until; /* Writes do not wait while stats.written is below this. */
     struct table_stats stats;
     struct table_scans scans;
@@ -678,6 +679,7 @@ struct engine *table_new(struct engine *below, const struct table_options *optio
     table->below = below;
     table->lock = (struct layer_lock){.mutex = PTHREAD_MUTEX_INITIALIZER};
     table->options = *options;
+    table->grace_size = options->memory_max / GRACE_PART;
     table->scans.gaps.rows_min = options->gap_rows_min;
     table->scans.gaps_below.rows_min = options->gap_rows_min;
     row_cache_init(&table->cache, options->hash_seed);
@@ -697,6 +699,9 @@ struct table_stats table_stats(const struct engine *engine)
     for (size_t i = 0; i <= table->sealed_count; i++) {
         stats.unflushed += memtable_written_size(table->layers[i]);
     }
+    if (table->failure == Q_OK) {
+        stats.dirty_layers = table->sealed_count + memtable_is_dirty(table->layers[0]);
+    }
     return stats;
 }
 
@@ -708,20 +713,15 @@ void table_poll(struct engine *engine)
 
 void table_resize(struct engine *engine, size_t memory_max)
 {
-    struct table *table = table_of(engine);
-    const bool shrinks = memory_max < table->options.memory_max;
-    table->options.memory_max = memory_max;
-    if (shrinks && unflushed_memory(table) > memory_max) {
-        (void)table_flush(engine, true); /* A failure stays, for the next write. */
-    }
-    evict(table, 0);
+    table_of(engine)->options.memory_max = memory_max;
+    table_poll(engine);
 }
 
 bool table_is_stalled(struct engine *engine)
 {
     struct table *table = table_of(engine);
     if (!is_full(table) || advance(table, false) != Q_OK || !is_full(table)) {
-        table->grace_until = table->stats.written + table->options.memory_max / GRACE_PART;
+        table->grace_until = table->stats.written + table->grace_size;
         return false;
     }
     note_stall(table);

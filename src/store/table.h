@@ -46,17 +46,18 @@ struct table_options {
 };
 
 struct table_stats {
-    size_t memory;    /* Bytes. */
-    uint64_t hits;    /* Reads that the table answered, ... */
-    uint64_t misses;  /* ... and those that went below. */
-    uint64_t written; /* Bytes of the keys and values of all writes. */
-    uint64_t flushes; /* Of layers. */
-    uint64_t stalls;  /* Times that writes had to wait for the flusher. */
-    uint64_t seeks;   /* By scans. */
-    uint64_t rows;    /* Live rows of scans, and gets at a snapshot. */
-    uint64_t skipped; /* Deleted rows that scans have stepped over. */
-    size_t unflushed; /* Bytes of keys and values. */
-    size_t freed;     /* A guess of the bytes that the writes to the active layer make obsolete. */
+    size_t memory;       /* Bytes. */
+    uint64_t hits;       /* Reads that the table answered, ... */
+    uint64_t misses;     /* ... and those that went below. */
+    uint64_t written;    /* Bytes of the keys and values of all writes. */
+    uint64_t flushes;    /* Of layers. */
+    uint64_t stalls;     /* Times that writes had to wait for the flusher. */
+    uint64_t seeks;      /* By scans. */
+    uint64_t rows;       /* Live rows of scans, and gets at a snapshot. */
+    uint64_t skipped;    /* Deleted rows that scans have stepped over. */
+    size_t unflushed;    /* Bytes of keys and values. */
+    size_t dirty_layers; /* The flushes that those need; 0 after one has failed. */
+    size_t freed; /* A guess of the bytes that the writes to the active layer make obsolete. */
 };
 
 /* `below` is borrowed; the flusher calls its write and flush while the owner reads. Closing the
@@ -65,10 +66,10 @@ struct engine *table_new(struct engine *below, const struct table_options *optio
 struct table_stats table_stats(const struct engine *engine);
 /* Takes note of a flush that has ended and starts the next, as a write would. */
 void table_poll(struct engine *engine);
-/* Changes `memory_max`. Frees what is above it at once, for which it may wait for a flush. */
+/* Changes `memory_max`. Frees flushed rows above it at once, and does not wait for the others. */
 void table_resize(struct engine *engine, size_t memory_max);
 /* True when a write would wait for the flusher, which is hurried then. After false, several
- * writes go on without waiting, up to a sixteenth of the memory. */
+ * writes go on without waiting, up to a sixteenth of the initial memory. */
 bool table_is_stalled(struct engine *engine);
 /* Deletes the keys [from, to) so that the engine below can be given others directly. Q_OK once the
  * deletion is below and no row of the range is cached; until then Q_EAGAIN, unless `wait`. One

@@ -89,20 +89,24 @@ size_t workspace_writes_max(const struct workspace *workspace)
                                           : part_of_limit(workspace, WRITE_SET_COPIES);
 }
 
-bool workspace_reserve_writes(struct workspace *workspace, size_t size)
+int workspace_reserve_writes(struct workspace *workspace, size_t size)
 {
     const size_t rows = workspace_bytes(workspace);
     const size_t most = part_of_limit(workspace, METER_ENTRY_COPIES);
     workspace->writes_granted = 0;
-    if (size <= workspace_writes_max(workspace)) {
-        meter_borrow(workspace->memory, rows + METER_ENTRY_COPIES * size);
-        return true;
+    const bool is_usual = size <= workspace_writes_max(workspace);
+    const uint64_t bytes = rows + (is_usual ? METER_ENTRY_COPIES : LARGE_WRITE_SET_COPIES) * size;
+    if (size > most) {
+        return Q_ETOOBIG;
     }
-    if (size <= most && meter_try_borrow(workspace->memory, rows + LARGE_WRITE_SET_COPIES * size,
-                                         rows + 2 * size)) {
-        workspace->writes_granted = most;
+    if (!meter_reserve(workspace->memory, workspace->claim, bytes, rows + size)) {
+        return METER_WAITS;
     }
-    return workspace->writes_granted != 0;
+    if (!is_usual && !meter_affords(workspace->memory, bytes, rows + 2 * size)) {
+        return Q_ETOOBIG;
+    }
+    workspace->writes_granted = is_usual ? 0 : most;
+    return Q_OK;
 }
 
 bool workspace_is_too_big(const struct workspace *workspace)
@@ -111,8 +115,16 @@ bool workspace_is_too_big(const struct workspace *workspace)
            workspace->key_count > REQUEST_ARGS_MAX;
 }
 
+void workspace_release_memory(const struct workspace *workspace)
+{
+    if (workspace->claim != 0) {
+        ledger_release(workspace->memory->ledger, workspace->claim);
+    }
+}
+
 void workspace_deinit(struct workspace *workspace)
 {
+    workspace_release_memory(workspace);
     workspace_forget_listing(workspace);
     for (size_t i = 0; i < workspace->shard_count; i++) {
         struct workspace_shard *shard = workspace->shards[i];

@@ -57,6 +57,7 @@ enum run_result {
     RUN_NEEDS_WATCH,    /* See workspace_ask_watches and workspace_ask_ids. */
     RUN_NEEDS_TIME,     /* Some shard's time must advance by `lag_ms`, which a renewal shows. */
     RUN_NEEDS_TRANSFER, /* See workspace_ask_to_stage. */
+    RUN_NEEDS_MEMORY,   /* Its claim waits in the ledger. */
     RUN_IS_STALE,       /* The rows do not fit together, or it was interrupted: it begins again. */
     RUN_TOO_BIG
 };
@@ -74,6 +75,7 @@ struct workspace {
     struct machine_caches *caches;     /* Of the node, borrowed; may be NULL. */
     struct command_memory *memory;     /* Of the node, borrowed; NULL = it has no budget. */
     uint64_t shards_memory_max;        /* The lowest limit of its shards' replicas; 0 = none. */
+    ledger_claim_id claim;             /* In the ledger of `memory`; 0 = it cannot wait. */
     uint64_t writes_granted;      /* By workspace_reserve_writes, above the usual bound; else 0. */
     const struct slot_set *slots; /* As in struct evaluation. */
     bool has_all_shards;          /* They are locked as wholes. */
@@ -154,8 +156,9 @@ size_t workspace_bytes(const struct workspace *workspace);
 size_t workspace_bytes_max(const struct workspace *workspace);
 size_t workspace_writes_max(const struct workspace *workspace);
 /* Makes room for writes of `size` bytes, and raises that bound if the node has unused memory.
- * False: they do not fit. */
-bool workspace_reserve_writes(struct workspace *workspace, size_t size);
+ * Q_OK, Q_ETOOBIG or METER_WAITS. */
+int workspace_reserve_writes(struct workspace *workspace, size_t size);
+void workspace_release_memory(const struct workspace *workspace);
 bool workspace_is_too_big(const struct workspace *workspace);
 
 /* Memory that runs share. Zeroed at first. */

@@ -238,7 +238,9 @@ static int operate(struct workspace *workspace,
     if (request_has_script(request)) {
         return evaluate_in_place(evaluation, request, &workspace->reply);
     }
+    machine->meter.claim = workspace->claim;
     const int err = machine_operate(machine, request, &workspace->reply);
+    machine->meter.claim = 0;
     if (err == Q_OK && request->op == OP_EXEC) {
         settle_versions(workspace, request, machine->entry_hlc);
     } else if (err == Q_OK && request->op == OP_VERSIONS) {
@@ -380,6 +382,9 @@ static enum run_result finish(struct workspace *workspace,
     }
     if (err == Q_OK && !workspace->is_read_only) {
         err = workspace_collect(workspace, machine, held_ms);
+    }
+    if (err == METER_WAITS) {
+        return RUN_NEEDS_MEMORY;
     }
     if (buf_size(&workspace->wants) > 0) {
         return RUN_NEEDS_PAGES;

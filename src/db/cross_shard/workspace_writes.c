@@ -290,9 +290,11 @@ int workspace_collect(struct workspace *workspace, struct machine *machine, uint
 {
     const struct overlay *overlay = &machine->overlay;
     const size_t flushed = overlay->hidden[0]; /* What was written before a FLUSHDB is gone. */
-    if (workspace->memory != NULL &&
-        !workspace_reserve_writes(workspace, final_size(overlay, flushed))) {
-        return Q_ETOOBIG; /* Before it is copied. */
+    const int reserved = workspace->memory != NULL
+                             ? workspace_reserve_writes(workspace, final_size(overlay, flushed))
+                             : Q_OK;
+    if (reserved != Q_OK) {
+        return reserved; /* Before it is copied. */
     }
     struct collector collector = {
         .workspace = workspace,

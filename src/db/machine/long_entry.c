@@ -7,14 +7,12 @@
 #include "base/os/heap.h"
 #include "base/os/pages.h"
 #include "db/collection/rows.h"
+#include "db/machine/entry_undo.h"
 #include "db/machine/notify.h"
 
 /* A slice spills this much, or this part of the limit. */
 #define SLICE_BYTES ((uint64_t)4 * 1024 * 1024)
 #define SLICE_PART  8
-/* An entry that holds more than this part of the limit is not suspended: other commands would not
- * fit beside it. */
-#define SUSPENDED_PART 4
 
 #define ARGS_SIZE (REQUEST_ARGS_MAX * sizeof(struct bytes))
 
@@ -66,8 +64,8 @@ static void serve(void *context)
 {
     struct long_entry *run = context;
     while (run->machine != NULL) {
-        run->result = machine_apply(run->machine, run->machine->meta.applied_index + 1, &run->entry,
-                                    &run->reply);
+        run->result = machine_try_apply(run->machine, run->machine->meta.applied_index + 1,
+                                        &run->entry, &run->reply);
         run->machine = NULL;
         fiber_yield(run->fiber);
     }
@@ -167,9 +165,8 @@ int long_entry_pause(struct long_entry *run, size_t size)
 {
     const uint64_t limit = run->machine->meter.shared_limit;
     run->slice_bytes += size;
-    if ((limit == 0 || meter_used(run->machine) <= limit / SUSPENDED_PART) &&
-        (run->slice_bytes > meter_lower(SLICE_BYTES, limit / SLICE_PART) ||
-         run->is_stalled(run->context))) {
+    if (run->slice_bytes > meter_lower(SLICE_BYTES, limit / SLICE_PART) ||
+        run->is_stalled(run->context)) {
         Q_MARK(ENTRY_SUSPENDED);
         exchange(run);
         fiber_yield(run->fiber);

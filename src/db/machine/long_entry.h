@@ -17,9 +17,9 @@ struct long_entry *long_entry_new(bool (*is_stalled)(void *context), void *conte
 /* No entry may be suspended. NULL is fine. */
 void long_entry_free(struct long_entry *run);
 
-/* As machine_apply, for a machine whose batch is committed. Q_EAGAIN: the entry is suspended, and
- * the next call, with the same machine and entry, resumes it. machine_deinit cancels it. Once it
- * has ended, its notifications are in machine->notifications, which the caller resets. */
+/* As machine_try_apply, for a machine whose batch is committed. Q_EAGAIN: the entry is suspended,
+ * and the next call, with the same machine and entry, resumes it. machine_deinit cancels it. Once
+ * it has ended, its notifications are in machine->notifications, which the caller resets. */
 int long_entry_apply(struct long_entry *run,
                      struct machine *machine,
                      const struct raft_entry *entry,

@@ -508,10 +508,10 @@ Q_FLATTEN int machine_apply(struct machine *machine,
         reply_error(reply, "ERR", "a log entry could not be understood by this version");
         return Q_OK;
     }
-    if (request.token.size > 0) {
+    apply_as_entry(machine, &request, entry->payload.size, reply);
+    if (request.token.size > 0 && machine->failure == Q_OK) {
         past_keep(machine, request.token);
     }
-    apply_as_entry(machine, &request, entry->payload.size, reply);
     if (machine->meta.layout.garbage_rows > 0 && machine->failure == Q_OK) {
         machine_fail(machine, garbage_sweep(machine, machine_step_limit(machine, SWEEP_PER_ENTRY)));
     }
@@ -612,7 +612,7 @@ int machine_read(struct machine *machine, const struct request *request, struct 
         return Q_OK;
     }
     const int err = machine_operate(machine, request, reply);
-    if (err != Q_OK) {
+    if (err != Q_OK && err != METER_WAITS) {
         buf_chop_to(reply, before);
         reply_error(reply, "ERR", "storage: %s", err_text(err));
     } else if (buf_size(reply) - before > REPLY_SIZE_MAX) {

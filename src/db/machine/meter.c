@@ -25,9 +25,8 @@
 #define ENTRY_RAISED_MAX (50 * MIB)
 /* A row in the overlay or the write-back cache, besides its key and value. */
 #define ROW_COST 96
-/* The node makes room in steps of an eighth of its limit, once a command has taken two. */
-#define LEND_PART       8
-#define LEND_STEPS_FREE 2
+/* A read whose reply is past the limit may hold this part of the limit besides. */
+#define BESIDE_REPLY_PART 8
 
 uint64_t meter_limit_of_budget(uint64_t budget)
 {
@@ -75,70 +74,49 @@ uint64_t meter_used(const struct machine *machine)
     return meter->held + (running > ending ? running : ending);
 }
 
-/* What a command may take before the node has to shrink its caches further. */
-static uint64_t room_beside_caches(const struct command_memory *node)
+/* ---- reserving ---- */
+
+static struct memory_ledger *ledger_of(const struct command_memory *node)
 {
-    if (node->lend == NULL || node->limit == 0) {
-        return UINT64_MAX;
-    }
-    return node->lent > 0 ? node->lent : node->limit / LEND_PART * LEND_STEPS_FREE;
+    return node != NULL ? node->ledger : NULL;
 }
 
-/* What a command may take before the node has to pause compactions. */
-static uint64_t room_beside_compactions(const struct command_memory *node)
+static uint64_t measure_unused(const struct command_memory *node)
 {
-    if (node->pause_compactions == NULL || node->has_paused) {
-        return UINT64_MAX;
-    }
-    return node->limit / 2;
+    return ledger_of(node) != NULL ? ledger_unused(node->ledger) : 0;
 }
 
-static uint64_t room_of(const struct command_memory *node)
+bool meter_reserve(const struct command_memory *node,
+                   ledger_claim_id claim,
+                   uint64_t bytes,
+                   uint64_t allocated)
 {
-    if (node == NULL || node->limit == 0) {
-        return UINT64_MAX;
+    if (ledger_of(node) == NULL) {
+        return true;
     }
-    return min_u64(room_beside_caches(node), room_beside_compactions(node));
+    if (claim == 0) {
+        ledger_take(node->ledger, bytes);
+        return true;
+    }
+    return ledger_reserve(node->ledger, claim, bytes, allocated);
 }
 
-static void shrink_caches(struct command_memory *node, uint64_t bytes)
-{
-    if (bytes > room_beside_caches(node)) {
-        node->lent = bytes + node->limit / LEND_PART;
-        node->lend(node->context, node->lent);
-    }
-}
-
-void meter_borrow(struct command_memory *node, uint64_t bytes)
-{
-    if (bytes <= room_of(node)) {
-        return;
-    }
-    shrink_caches(node, bytes);
-    if (bytes > room_beside_compactions(node)) {
-        node->has_paused = true;
-        node->pause_compactions(node->context, true);
-    }
-}
-
-/* Shrinks the caches first. */
-static uint64_t measure_unused(struct command_memory *node)
-{
-    if (node == NULL || node->unused == NULL) {
-        return 0;
-    }
-    shrink_caches(node, node->limit);
-    return node->unused(node->context);
-}
-
-bool meter_try_borrow(struct command_memory *node, uint64_t bytes, uint64_t allocated)
+bool meter_affords(const struct command_memory *node, uint64_t bytes, uint64_t allocated)
 {
     const bool is_above = node->limit != 0 && bytes > node->limit;
-    if (is_above && bytes - allocated > measure_unused(node)) {
-        return false;
-    }
-    meter_borrow(node, is_above ? node->limit : bytes);
-    return true;
+    return (!is_above || bytes - allocated <= measure_unused(node)) &&
+           meter_reserve(node, 0, bytes, allocated);
+}
+
+/* False after stopping the running command, which has to wait. */
+static bool reserve(struct machine *machine, uint64_t bytes)
+{
+    struct meter *meter = &machine->meter;
+    meter->check_above = bytes;
+    /* The count includes copies that are made later, so half of it is a safe guess of what exists.
+     */
+    meter->must_wait = !meter_reserve(meter->node, meter->claim, bytes, meter_used(machine) / 2);
+    return !meter->must_wait;
 }
 
 /* Whether a read that is past the limit holds little but its reply, and that fits into unused
@@ -147,13 +125,16 @@ static bool reply_fits_unused(struct machine *machine, uint64_t used)
 {
     struct meter *meter = &machine->meter;
     if (machine->is_applying || meter->held > 0 || meter->is_exceeded ||
-        meter->pages + meter->scratch > meter->limit / LEND_PART) {
+        meter->pages + meter->scratch > meter->limit / BESIDE_REPLY_PART) {
         return false;
     }
     if (meter->reply_limit == 0) {
+        if (!reserve(machine, 2 * meter->limit)) {
+            return false;
+        }
         /* One copy of the reply exists already. The caches may still grow while it is read. */
-        meter->reply_limit =
-            used / meter->reply_copies - meter->limit / LEND_PART + measure_unused(meter->node);
+        meter->reply_limit = used / meter->reply_copies - meter->limit / BESIDE_REPLY_PART +
+                             measure_unused(meter->node);
     }
     return used <= meter->reply_limit;
 }
@@ -164,8 +145,8 @@ Q_NOINLINE bool meter_check(struct machine *machine, uint64_t extra)
     const uint64_t used = meter_used(machine) + extra;
     meter->is_exceeded |= used > meter->limit && !reply_fits_unused(machine, used);
     if (used > meter->check_above && !meter->is_exceeded) {
-        meter_borrow(meter->node, used);
-        meter->check_above = room_of(meter->node);
+        /* Doubling bounds the work that is repeated after waits. */
+        meter->is_exceeded = !reserve(machine, max_u64(used, min_u64(2 * used, meter->limit)));
     }
     return !meter->is_exceeded;
 }
@@ -221,7 +202,7 @@ static void note_need(struct machine *machine, const struct request *command, ui
 {
     struct meter *meter = &machine->meter;
     const uint64_t limit = meter->limit;
-    if (meter->needed == 0 && !machine->is_speculative) {
+    if (meter->needed == 0 && !meter->must_wait && !machine->is_speculative) {
         meter->limit = 0;
         const uint64_t estimate = meter->held + others + meter_estimate(machine, command);
         meter->needed = estimate > 2 * limit ? estimate : 2 * limit;
@@ -268,7 +249,8 @@ static uint64_t begin(struct machine *machine, const struct request *request, st
         /* An entry with neither limit nor ceiling is still metered, which 0 would turn off. */
         meter->limit = meter_lower(meter_lower(refusing, node->ceiling), UINT64_MAX);
     }
-    meter->check_above = room_of(node);
+    meter->check_above =
+        node->ledger != NULL ? ledger_room(node->ledger, meter->claim) : UINT64_MAX;
     meter->written_before = meter_written(&machine->overlay);
     meter->reply = reply;
     meter->reply_start = buf_size(reply);
@@ -281,6 +263,7 @@ static uint64_t begin(struct machine *machine, const struct request *request, st
     meter->spilled_id = 0;
     meter->has_saved_spill = false;
     meter->is_exceeded = false;
+    meter->must_wait = false;
     meter->engine_err = Q_OK;
     return refusing;
 }
@@ -308,6 +291,9 @@ static int operate_outermost(struct machine *machine,
     machine->meta = meta;
     overlay_rewind(&machine->overlay, operations);
     buf_chop_to(reply, meter->reply_start);
+    if (meter->must_wait) {
+        return METER_WAITS;
+    }
     if (meter->limit != refusing) {
         note_need(machine, request, 0);
         meter->needed = meter_lower(meter->needed, refusing);
@@ -328,12 +314,15 @@ Q_NOINLINE int meter_operate(struct machine *machine,
         return operate_inside(machine, operation, request, reply);
     }
     if (!meter_may_refuse(request) && request->op != OP_EFFECTS) {
+        meter->claim = 0; /* It could not be undone if a command inside it had to wait. */
         return operation(machine, request, reply);
     }
     int err = operate_outermost(machine, operation, request, reply);
     meter->limit = 0;
-    if (err == Q_OK && meter->spilled_id != 0 && (meter->is_exceeded || !meter->has_saved_spill)) {
-        err = collection_delete_spilled(machine, meter->spilled_id);
+    if ((err == Q_OK || err == METER_WAITS) && meter->spilled_id != 0 &&
+        (meter->is_exceeded || !meter->has_saved_spill)) {
+        const int delete_err = collection_delete_spilled(machine, meter->spilled_id);
+        err = delete_err != Q_OK ? delete_err : err;
     }
     return err;
 }

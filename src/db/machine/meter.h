@@ -10,10 +10,15 @@
  *   a read                    the node's limit                   TOOBIG
  *   a script, on the leader   the limit in the shard's state     TOOBIG, before it is proposed
  *   any log entry             the node's ceiling                 the node stops
+ *
+ * Within its limit, a large command reserves from the node's ledger (base/ledger.h). If that takes
+ * time, the command is undone in the same way, and its caller runs it again later.
  */
 #ifndef Q_DB_MACHINE_METER_H
 #define Q_DB_MACHINE_METER_H
 
+#include "base/err.h"
+#include "base/ledger.h"
 #include "db/machine/overlay.h"
 #include "db/op.h"
 
@@ -32,19 +37,14 @@ struct request;
 /* A batch of entries, or an answer between shards, takes about this part of a limit. */
 #define METER_BATCH_PART 16
 
+/* The result of a command that was undone, and waits for its claim. */
+#define METER_WAITS Q_EPENDING
+
 /* What a node gives to commands, in bytes. Zeroed = it has no memory budget. */
 struct command_memory {
     uint64_t limit;
     uint64_t ceiling; /* For committed entries, which cannot be refused. At least `limit`. */
-    uint64_t lent;    /* The last argument of `lend`. */
-    bool has_paused;  /* The last argument of `pause_compactions`. */
-    /* Shrinks the node's caches for a command of that size; 0 restores them. May be NULL. */
-    void (*lend)(void *context, uint64_t bytes);
-    /* For a command above half the limit, until the next turn of the node. May be NULL. */
-    void (*pause_compactions)(void *context, bool is_paused);
-    /* Measures the bytes of the budget that are unused now. May be NULL. */
-    uint64_t (*unused)(void *context);
-    void *context;
+    struct memory_ledger *ledger; /* Borrowed; may be NULL. */
 };
 
 struct meter {
@@ -53,11 +53,13 @@ struct meter {
     struct long_entry *long_entry; /* Borrowed while that applies an entry; else NULL. */
     uint64_t held;                 /* By the caller of machine_operate, for the same request. */
     uint64_t caller_limit;         /* A further limit outside entries; 0 = none. */
+    ledger_claim_id claim; /* Under which the command may wait for memory; 0 = it cannot wait. */
     bool is_in_entry;
     bool may_spill; /* That entry may (collection_spill), so it is metered even without a limit. */
 
     /* Results of the last command. */
     bool is_exceeded;
+    bool must_wait;  /* Implies is_exceeded. */
     uint64_t needed; /* After Q_ENOMEM from machine_apply: an estimate of a sufficient limit. */
 
     /* Of the running command. */
@@ -96,12 +98,14 @@ uint64_t meter_written(const struct overlay *overlay);
 uint64_t meter_used(const struct machine *machine);
 /* For meter_fits (machine_private.h). */
 bool meter_check(struct machine *machine, uint64_t extra);
-/* Lets the node make room for a request that holds so much, which may wait for a flush or a
- * compaction. `node` may be NULL. */
-void meter_borrow(struct command_memory *node, uint64_t bytes);
-/* As meter_borrow, for a request that the node may still refuse, and of which `allocated` bytes
- * exist. Above the limit it is true only if the rest fits into memory that is unused now. */
-bool meter_try_borrow(struct command_memory *node, uint64_t bytes, uint64_t allocated);
+/* ledger_reserve, or without a claim, ledger_take. `node` may be NULL. */
+bool meter_reserve(const struct command_memory *node,
+                   ledger_claim_id claim,
+                   uint64_t bytes,
+                   uint64_t allocated);
+/* ledger_take for a request that the node may still refuse, and of which `allocated` bytes exist.
+ * Above the limit it is true only if the rest fits into memory that is unused now. */
+bool meter_affords(const struct command_memory *node, uint64_t bytes, uint64_t allocated);
 
 /* The refusal: its text, and the TOOBIG reply with it. */
 #define METER_REFUSAL_SIZE 192
@@ -118,8 +122,8 @@ static inline bool meter_may_spill(enum op op, uint64_t shard_limit)
 {
     return op >= OP_FIRST_COMMAND && meter_command_may_spill(op, shard_limit);
 }
-/* Runs an operation under the meter. Q_OK, the engine's error, or Q_ENOMEM: the ceiling is passed,
- * or the enclosing command is to be undone. */
+/* Runs an operation under the meter. Q_OK, the engine's error, METER_WAITS, or Q_ENOMEM: the
+ * ceiling is passed, or the enclosing command is to be undone. */
 int meter_operate(struct machine *machine,
                   int (*operation)(struct machine *, const struct request *, struct buf *),
                   const struct request *request,

@@ -522,6 +522,12 @@ void notifications_free(struct notifications *notifications)
     heap_free(notifications);
 }
 
+void notifications_discard(struct machine *machine, uint64_t expired_count)
+{
+    machine->notifications->covered = 0;
+    machine->notifications->expired_count = expired_count;
+}
+
 uint64_t notifications_expired_count(const struct notifications *notifications)
 {
     return notifications->expired_count;

@@ -53,6 +53,8 @@ void notifications_free(struct notifications *notifications);
 /* Takes the notifications of the entry that was just applied, for notification_read. Borrowed until
  * the next entry. */
 struct reader notifications_take(struct machine *machine);
+/* Drops those of an entry that is undone. `expired_count` is from before the entry. */
+void notifications_discard(struct machine *machine, uint64_t expired_count);
 /* What notifications_take has returned last. */
 struct reader notifications_taken(const struct machine *machine);
 /* The `expired` events so far. */

@@ -21,6 +21,17 @@ uint64_t calls_memory_held(const struct calls *calls)
            buf_size(&evaluation->reply) + buf_size(&calls->publications);
 }
 
+/* False after replacing what `reply` has from `start` on: the request is interrupted. */
+static bool await_memory(struct calls *calls, size_t memory, struct buf *reply, size_t start)
+{
+    if (sandbox_await_memory(calls->evaluation->sandbox, &calls->evaluation->usage, memory)) {
+        return true;
+    }
+    buf_chop_to(reply, start);
+    reply_error(reply, "ERR", SCRIPT_KILLED_TEXT);
+    return false;
+}
+
 bool calls_fit_memory(struct calls *calls, size_t reply_size, struct buf *reply, size_t start)
 {
     const uint64_t limit = calls_memory_max(calls);
@@ -37,16 +48,14 @@ bool calls_fit_memory(struct calls *calls, size_t reply_size, struct buf *reply,
         meter_refuse(reply, limit);
         return false;
     }
-    meter_borrow(machine->meter.node, METER_ENTRY_COPIES * entry);
-    return true;
+    return await_memory(calls, METER_ENTRY_COPIES * entry, reply, start);
 }
 
 bool calls_await_memory(struct calls *calls)
 {
-    struct sandbox *sandbox = calls->evaluation->sandbox;
+    struct evaluation *evaluation = calls->evaluation;
     return calls_memory_max(calls) == 0 ||
-           calls_memory_held(calls) <= sandbox_slice_memory(sandbox) ||
-           sandbox_await_memory(sandbox);
+           sandbox_await_memory(evaluation->sandbox, &evaluation->usage, calls_memory_held(calls));
 }
 
 static int operate_within(struct calls *calls,
@@ -72,13 +81,15 @@ int calls_operate_metered(struct calls *calls,
 {
     const struct evaluation *evaluation = calls->evaluation;
     const uint64_t limit = calls_memory_max(calls);
-    const uint64_t share = sandbox_slice_memory(evaluation->sandbox);
     const size_t start = buf_size(reply);
-    const int err = operate_within(calls, request, key, meter_lower(limit, share), reply);
-    if (err != Q_OK || !evaluation->machine->meter.is_exceeded || share >= limit ||
-        !sandbox_await_memory(evaluation->sandbox)) {
-        return err;
+    for (;;) {
+        const struct script_slice *slice = evaluation->usage.slice;
+        const uint64_t share = slice != NULL ? slice->memory : limit;
+        const int err = operate_within(calls, request, key, meter_lower(limit, share), reply);
+        if (err != Q_OK || !evaluation->machine->meter.is_exceeded || share >= limit ||
+            !await_memory(calls, share + 1, reply, start)) {
+            return err;
+        }
+        buf_chop_to(reply, start);
     }
-    buf_chop_to(reply, start);
-    return operate_within(calls, request, key, limit, reply);
 }

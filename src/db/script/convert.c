@@ -304,6 +304,10 @@ static void check_size(struct sandbox *sandbox)
         meter_refuse(sandbox->reply, limit);
         sandbox_stop(sandbox, STOP_REPLIED);
     }
+    if (limit != 0 &&
+        !sandbox_await_memory(sandbox, sandbox->run->usage, METER_REPLY_COPIES * size)) {
+        sandbox_stop(sandbox, STOP_INTERRUPTED);
+    }
     if (size > REQUEST_SIZE_MAX) {
         buf_chop_to(sandbox->reply, sandbox->reply_start);
         reply_error(sandbox->reply, "TOOBIG",

@@ -105,16 +105,19 @@ static bool extend_slice(struct sandbox *sandbox, size_t memory)
     return goes_on;
 }
 
-size_t sandbox_slice_memory(const struct sandbox *sandbox)
+bool sandbox_await_memory(struct sandbox *sandbox, struct script_usage *usage, size_t memory)
 {
-    const bool has_slice =
-        sandbox != NULL && sandbox->run != NULL && sandbox->run->usage->slice != NULL;
-    return has_slice ? sandbox->run->usage->slice->memory : SIZE_MAX;
-}
-
-bool sandbox_await_memory(struct sandbox *sandbox)
-{
-    return extend_slice(sandbox, SIZE_MAX);
+    const struct script_slice *slice = usage->slice;
+    if (slice == NULL || memory <= slice->memory) {
+        return true;
+    }
+    if (sandbox != NULL && sandbox->run != NULL) {
+        return extend_slice(sandbox, memory);
+    }
+    const uint64_t cpu_ms = sandbox != NULL ? read_cpu(sandbox) : 0;
+    usage->is_interrupted |= slice->extend == NULL || !slice->extend(slice->context, memory);
+    usage->cpu_start_ms += sandbox != NULL ? read_cpu(sandbox) - cpu_ms : 0;
+    return !usage->is_interrupted;
 }
 
 /* Does nothing while a deferred stop is under way. */

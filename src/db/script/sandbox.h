@@ -107,11 +107,9 @@ void sandbox_free(struct sandbox *sandbox);
 bool sandbox_has_version_4(const struct sandbox *sandbox);
 /* Bytes that the running script has in Lua. */
 size_t sandbox_memory_used(const struct sandbox *sandbox);
-/* The memory of the running script's slice; SIZE_MAX = there is none. NULL is fine. */
-size_t sandbox_slice_memory(const struct sandbox *sandbox);
-/* For the host of a running script: suspends it until it may hold more than that. False: it is
- * interrupted, and the host must end it. */
-bool sandbox_await_memory(struct sandbox *sandbox);
+/* Suspends a request until its slice allows `memory` bytes. `sandbox` is the request's, and may be
+ * NULL or idle. False: the request is interrupted, and the caller must end it. */
+bool sandbox_await_memory(struct sandbox *sandbox, struct script_usage *usage, size_t memory);
 /* The memory of its cached scripts. NULL is fine. */
 size_t sandbox_compiled_size(const struct sandbox *sandbox);
 /* Appends the script's reply, which may be an error that it raised. False: it did not compile or

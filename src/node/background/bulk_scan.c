@@ -8,6 +8,8 @@
 
 /* Bounds the threads and the memory of slices, and the results that one turn handles. */
 #define RUNNING_MAX 4
+/* What a slice reserves from the memory ledger, for its rows and their encoding. */
+#define SLICE_MEMORY ((uint64_t)1024 * 1024)
 /* Bounds the calls of `begin` in one turn. */
 #define BEGINS_MAX 8
 /* Rows that compress well or are left out still count by this part, for their CPU time. */
@@ -53,6 +55,14 @@ static void make_idle(struct bulk_scan *scan)
     if (!scan->is_pinned) {
         scan_view_close(&scan->view);
     }
+}
+
+/* One slice may always run, so that every job ends. */
+static bool has_room(const struct bulk_scans *scans)
+{
+    return scans->running_count == 0 ||
+           bulk_scans_memory(scans) + SLICE_MEMORY <=
+               ledger_limit(scans->ctx->ledger, LEDGER_BULK, RUNNING_MAX * SLICE_MEMORY);
 }
 
 static uint64_t due_ms(const struct bulk_scan *scan)
@@ -229,7 +239,7 @@ void bulk_scans_finish(struct bulk_scans *scans)
 
 void bulk_scans_start(struct bulk_scans *scans)
 {
-    for (int i = 0; i < BEGINS_MAX && scans->running_count < RUNNING_MAX; i++) {
+    for (int i = 0; i < BEGINS_MAX && has_room(scans); i++) {
         struct bulk_scan *scan = first_due(scans);
         if (scan == NULL || scans->ctx->failure != Q_OK) {
             return;
@@ -241,8 +251,8 @@ void bulk_scans_start(struct bulk_scans *scans)
 uint64_t bulk_scans_deadline(const struct bulk_scans *scans)
 {
     uint64_t at_ms = list_is_empty(&scans->read) ? UINT64_MAX : 0;
-    for (struct list *at = scans->queued.next;
-         at != &scans->queued && scans->running_count < RUNNING_MAX; at = at->next) {
+    for (struct list *at = scans->queued.next; at != &scans->queued && has_room(scans);
+         at = at->next) {
         at_ms = min_u64(at_ms, due_ms(scan_at(at)));
     }
     return max_u64(at_ms, scans->ctx->now_ms);
@@ -255,6 +265,11 @@ void bulk_scans_fetched(struct fetch *fetch)
     scan->state = SLICE_READ;
     list_append(&scan->all->read, &scan->link);
     charge(scan);
+}
+
+uint64_t bulk_scans_memory(const struct bulk_scans *scans)
+{
+    return scans->running_count * SLICE_MEMORY;
 }
 
 struct bulk_scan_totals bulk_scans_totals(const struct node_context *ctx)

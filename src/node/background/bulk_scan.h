@@ -78,6 +78,8 @@ void bulk_scans_start(struct bulk_scans *scans);
 uint64_t bulk_scans_deadline(const struct bulk_scans *scans);
 /* From the fetcher: a fetch with `run` has ended. */
 void bulk_scans_fetched(struct fetch *fetch);
+/* The bytes that running slices have reserved. */
+uint64_t bulk_scans_memory(const struct bulk_scans *scans);
 struct bulk_scan_totals bulk_scans_totals(const struct node_context *ctx);
 
 #endif

@@ -20,16 +20,14 @@ struct node_context *node_context_new(const struct node_options *options, const 
     ctx->env = env;
     ctx->files = env->files;
     ctx->engine = env->engine;
+    ctx->ledger = env->ledger != NULL ? env->ledger : &ctx->no_ledger;
     ctx->now_ms = env->monotonic_ms(env->context);
     prng_init(&ctx->prng, options->seed);
     ctx->args = pages_new(REQUEST_ARGS_MAX * sizeof *ctx->args);
     ctx->shared.args = ctx->args;
     ctx->shared.memory = (struct command_memory){.limit = options->command_memory_max,
                                                  .ceiling = options->entry_memory_max,
-                                                 .lend = env->lend_memory,
-                                                 .pause_compactions = env->pause_compactions,
-                                                 .unused = env->unused_memory,
-                                                 .context = env->context};
+                                                 .ledger = ctx->ledger};
     ctx->shared.caches = machine_caches_new(options->command_memory_max);
     list_init(&ctx->shared.tables);
     ctx->started_at_ms = ctx->now_ms;

@@ -35,6 +35,7 @@ struct node_context {
     struct wal *wal;       /* Owned. */
     struct pacer *pacer;   /* Borrowed, like the next: see node/background. */
     struct bulk_scans *scans;
+    struct memory_ledger *ledger; /* Borrowed: that of `env`, or `no_ledger`. */
     struct prng prng;
     struct identity identity;
     uint64_t incarnation_before; /* The incarnation of the previous start. */
@@ -51,9 +52,10 @@ struct node_context {
     char failure_text[1024];
     uint64_t now_ms;
     uint64_t started_at_ms;
-    uint64_t log_memory;    /* Of the logs of replicas and copies (log_memory.h). */
-    uint64_t log_due_ms;    /* When the last large write of the log should be complete. */
-    uint64_t busy_until_ms; /* See node/raft/busy.h. */
+    uint64_t log_memory;     /* Of the logs of replicas and copies (log_memory.h). */
+    uint64_t log_due_ms;     /* When the last large write of the log should be complete. */
+    uint64_t busy_until_ms;  /* See node/raft/busy.h. */
+    uint64_t claims_from_ms; /* Since when the ledger has had claims; 0 = it has none. */
     struct apply_timer apply_timer;
     struct node_counters counters;
 
@@ -62,6 +64,8 @@ struct node_context {
     struct machine_shared shared; /* `args` above, and tables of reshards. */
     struct machine_scratch machine_scratch;
     struct buf scratch;
+
+    struct memory_ledger no_ledger; /* Zeroed. */
 };
 
 struct node_context *node_context_new(const struct node_options *options, const struct env *env);

@@ -68,6 +68,8 @@ struct node_options {
     size_t changes_bytes_max; /* Of changes remembered for watchers; 0 = CHANGES_BYTES_MAX. */
     size_t log_pending_max;   /* Bytes that wait for the log device; 0 = LOG_PENDING_MAX. */
     size_t waiting_bytes_max; /* Their bytes in sum, or one; 0 = WAITING_BYTES_MAX. */
+    size_t window_bytes_max;  /* Unacknowledged, of one stream to a peer; 0 = its own default. */
+    size_t pieces_bytes_max;  /* Of large messages that wait for one peer; 0 = their default. */
     /* Bytes of stream entries kept for moving readers; 0 = STREAM_HISTORY_BYTES_MAX. */
     size_t stream_history_max;
     /* Groups that the keys are dealt out to, 1..SHARDS_MAX; 0 = 1. The same on all nodes and at

@@ -198,7 +198,7 @@ struct buf *pieces_begin(struct links *links,
             lane->queue[i].path = path;
         }
     }
-    const size_t memory = links->ctx->options.log_memory_max;
+    const size_t memory = links->ctx->options.pieces_bytes_max;
     const size_t size_max = min_u64(memory > 0 ? memory : SIZE_MAX, links->pieces->queue_size_max);
     if (lane->count == QUEUE_COUNT_MAX || (lane->count > 0 && queued > size_max)) {
         return NULL;

@@ -1,6 +1,7 @@
 /* Applies committed entries to a replica's state machine, in batches of bounded time and size. */
 #include "base/mark.h"
 #include "base/min_max.h"
+#include "db/machine/entry_undo.h"
 #include "db/machine/long_entry.h"
 #include "db/machine/prefetch.h"
 #include "node/context/context.h"
@@ -73,6 +74,31 @@ static void prefetch_entries(const struct replica *replica,
     machine_prefetch(&replica->machine, keys, count);
 }
 
+static ledger_claim_id claim_for(const struct replica *replica)
+{
+    return ledger_claim_of(CLAIM_ENTRY, replica->group);
+}
+
+/* After an entry, or a read before it, has returned `err`. A suspended entry keeps its claim. */
+static void settle_claim(struct replica *replica, int err)
+{
+    if (err == METER_WAITS) {
+        replica->awaits_memory = true;
+        replica->is_stalled = true;
+    } else if (replica->ctx->ledger->claim_count > 0 && err != Q_EAGAIN) {
+        ledger_release(replica->ctx->ledger, claim_for(replica));
+    }
+}
+
+static bool still_awaits_memory(struct replica *replica)
+{
+    struct memory_ledger *ledger = replica->ctx->ledger;
+    replica->awaits_memory = ledger->claim_count > 0 && !ledger_renew(ledger, claim_for(replica)) &&
+                             replica->awaits_memory &&
+                             ledger_is_waiting(ledger, claim_for(replica));
+    return replica->awaits_memory;
+}
+
 /* Serves the reads that come before the entry. False when the batch has to end first. */
 static bool serve_reads_before(struct replica *replica,
                                raft_index index,
@@ -87,7 +113,7 @@ static bool serve_reads_before(struct replica *replica,
             return false;
         }
     }
-    return groups->ctx->failure == Q_OK;
+    return groups->ctx->failure == Q_OK && !replica->awaits_memory;
 }
 
 static bool may_be_long(const struct replica *replica, const struct raft_entry *entry)
@@ -115,7 +141,7 @@ static int apply_long(struct replica *replica, raft_index index, const struct ra
         const struct replica *other = groups_replica(groups, suspended->group);
         return other != NULL && replica_is_running(other) && other->is_stalled
                    ? Q_EAGAIN
-                   : machine_apply(&replica->machine, index, entry, &groups->replies);
+                   : machine_try_apply(&replica->machine, index, entry, &groups->replies);
     }
     if (suspended == NULL) {
         groups->long_entry_began_ms = groups->ctx->now_ms;
@@ -123,6 +149,29 @@ static int apply_long(struct replica *replica, raft_index index, const struct ra
         busy_announce(groups);
     }
     return long_entry_apply(groups->long_entry, &replica->machine, entry, &groups->replies);
+}
+
+/* The steps of transactions and reshards are not metered, so an entry first reserves by its size.
+ */
+static int apply_entry(struct replica *replica,
+                       raft_index index,
+                       const struct raft_entry *entry,
+                       bool is_long)
+{
+    struct memory_ledger *ledger = replica->ctx->ledger;
+    if (ledger->capacity == 0 || replica->group == CLUSTER_GROUP_ROOT) {
+        return is_long ? apply_long(replica, index, entry)
+                       : machine_apply(&replica->machine, index, entry, &replica->groups->replies);
+    }
+    const uint64_t bytes = METER_APPLY_COPIES * (uint64_t)entry->payload.size;
+    int err = METER_WAITS;
+    if (is_long) {
+        err = apply_long(replica, index, entry);
+    } else if (bytes <= ledger->room || ledger_reserve(ledger, claim_for(replica), bytes, 0)) {
+        err = machine_try_apply(&replica->machine, index, entry, &replica->groups->replies);
+    }
+    settle_claim(replica, err);
+    return err;
 }
 
 /* Ends applying at an entry that has returned `err`. False when the node has failed. */
@@ -178,11 +227,11 @@ static bool apply_entries(struct replica *replica, raft_index first, raft_index 
         const size_t start = buf_size(&groups->replies);
         const hlc_time time_before = replica->machine.meta.shard_time;
         replica->machine.placed = keys[(i - first) % PREFETCH_REQUESTS_MAX];
-        const int err = is_long ? apply_long(replica, i, &entry)
-                                : machine_apply(&replica->machine, i, &entry, &groups->replies);
+        const int err = apply_entry(replica, i, &entry, is_long);
         replica->machine.placed = (struct placed_key){0};
         if (err != Q_OK) {
-            return stop_at(replica, i, &entry, err);
+            return err == METER_WAITS ? finish_batch(replica, i - 1, began_us)
+                                      : stop_at(replica, i, &entry, err);
         }
         changes_note(replica, i);
         const struct bytes replies = buf_bytes(&groups->replies);
@@ -227,8 +276,12 @@ bool replica_read_before(struct replica *replica,
         node_fail_storage(replica->ctx, err, "writing applied entries to db/ failed");
         return false;
     }
-    node_judge_read(replica->ctx, machine_read_before(machine, entry, read, reply));
-    return true;
+    machine->meter.claim = claim_for(replica);
+    const int read_err = machine_read_before(machine, entry, read, reply);
+    machine->meter.claim = 0;
+    settle_claim(replica, read_err);
+    node_judge_read(replica->ctx, read_err);
+    return read_err != METER_WAITS;
 }
 
 void replica_apply(struct replica *replica, raft_index first, raft_index last)
@@ -238,7 +291,8 @@ void replica_apply(struct replica *replica, raft_index first, raft_index last)
         return; /* The snapshot holds these entries' effects; raft_restore moves past them. */
     }
     last = disk_intake_applicable(replica, first, last);
-    replica->is_stalled = last < first || disk_is_stalled(groups) ||
+    /* A shard that waits for disk space lets its claim lapse: it may need a compaction. */
+    replica->is_stalled = last < first || still_awaits_memory(replica) || disk_is_stalled(groups) ||
                           (groups->ctx->log_awaits_flush && replica->group != CLUSTER_GROUP_ROOT);
     if (replica->is_stalled) {
         return; /* The loop must not wait for the flush: heartbeats would. */

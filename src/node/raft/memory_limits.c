@@ -53,16 +53,6 @@ static uint64_t ask_deadline(const struct groups *groups)
 
 void memory_limits_tick(struct groups *groups)
 {
-    struct command_memory *memory = &groups->ctx->shared.memory;
-    if (memory->has_paused) {
-        memory->has_paused = false;
-        memory->pause_compactions(memory->context, false);
-    }
-    /* A suspended script keeps its memory, and its node counts as busy. */
-    if (memory->lent > 0 && groups->ctx->now_ms >= groups->ctx->busy_until_ms) {
-        memory->lent = 0;
-        memory->lend(memory->context, 0);
-    }
     if (groups->ctx->now_ms < ask_deadline(groups)) {
         return;
     }
@@ -77,7 +67,7 @@ void memory_limits_tick(struct groups *groups)
 
 uint64_t memory_limits_deadline(const struct groups *groups)
 {
-    const uint64_t at_ms = groups->ctx->shared.memory.has_paused ? 0 : ask_deadline(groups);
+    const uint64_t at_ms = ask_deadline(groups);
     return at_ms > groups->ctx->now_ms ? at_ms : groups->ctx->now_ms;
 }
 
@@ -200,7 +190,7 @@ static bool affords_copies(struct replica *replica, uint64_t size, uint64_t limi
     const uint64_t copies = (is_alone ? METER_ENTRY_COPIES_MIN : METER_ENTRY_COPIES) * size;
     return METER_APPLY_COPIES * size <= meter_entry_limit(limit) &&
            copies <= meter_budget_of_limit(limit) &&
-           meter_try_borrow(&replica->ctx->shared.memory, copies, COPIES_AT_ADMISSION * size);
+           meter_affords(&replica->ctx->shared.memory, copies, COPIES_AT_ADMISSION * size);
 }
 
 Q_NOINLINE static enum memory_verdict admit(struct replica *replica,
@@ -244,4 +234,9 @@ void memory_limits_fail(struct node_context *ctx, const struct machine *machine)
               "lost: start this node once with --memory %" PRIu64 "M, and that much memory",
               machine->meta.applied_index, machine->group, ctx->shared.memory.ceiling / MIB,
               (meter_budget_of_limit(machine->meter.needed) + MIB - 1) / MIB);
+}
+
+uint64_t memory_of_histories(const struct groups *groups)
+{
+    return groups->change_memory.bytes + groups->message_memory.bytes;
 }

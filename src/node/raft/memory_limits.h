@@ -59,4 +59,7 @@ enum memory_verdict memory_limits_admit(struct replica *replica,
 /* Stops the node after machine_apply has returned Q_ENOMEM, and names the budget that it needs. */
 void memory_limits_fail(struct node_context *ctx, const struct machine *machine);
 
+/* The bytes of the changes and messages that are kept for watchers and subscribers. */
+uint64_t memory_of_histories(const struct groups *groups);
+
 #endif

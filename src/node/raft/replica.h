@@ -75,7 +75,8 @@ struct replica {
     /* The latest requested flush persists the state up to this index; 0 = none was needed. */
     raft_index flush_index;
     bool is_log_held;   /* A long script runs at the end of the log: any entry would discard it. */
-    bool is_stalled;    /* Applying waits for the engine to flush. */
+    bool awaits_memory; /* The next entry, or a read before it, has a claim in the ledger. */
+    bool is_stalled;    /* Applying waits for the engine to flush, or for memory. */
     bool state_durable; /* A STATE record is on disk, so recovery can detect a lost log. */
     raft_index noted_commit; /* The commit index in the last STATE record. */
     uint64_t noted_at_ms;    /* When that record was written. */
@@ -180,7 +181,7 @@ wal_ticket replica_save_state(struct replica *replica, struct raft_hard_state ha
 /* Age of local state in ms, as told by the leader; UINT64_MAX when never heard. */
 uint64_t replica_age_ms(const struct replica *replica);
 /* applying.c: while entries are applied, appends the reply of a read between the last one and
- * `entry`. False, without a reply, when the node has failed. */
+ * `entry`. False, without a reply, when the node has failed or the read waits for memory. */
 bool replica_read_before(struct replica *replica,
                          const struct raft_entry *entry,
                          const struct request *read,

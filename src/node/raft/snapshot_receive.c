@@ -17,6 +17,7 @@
 #include <stdio.h>
 
 /* Chunks that wait for the disk. This also bounds the bytes in flight. */
+#define BUFFER_SIZE_MIN ((size_t)2 * 1024 * 1024)
 #define BUFFER_SIZE_MAX ((size_t)32 * 1024 * 1024)
 /* A stalled stream keeps other senders waiting for as long as its chunks took, up to this limit. */
 #define PATIENCE_SPENT_MS_MAX 60000
@@ -48,8 +49,8 @@ static struct snapshot_transfer transfer_of(const struct groups *groups)
 
 static uint32_t room_of(const struct groups *groups)
 {
-    const size_t share = groups->ctx->options.log_pending_max;
-    const size_t max = share > 0 && share < BUFFER_SIZE_MAX ? share : BUFFER_SIZE_MAX;
+    const size_t limit = ledger_limit(groups->ctx->ledger, LEDGER_BULK, BUFFER_SIZE_MAX);
+    const size_t max = limit > BUFFER_SIZE_MIN ? limit : BUFFER_SIZE_MIN;
     const size_t queued = staging_status(groups->snapshots->staging).queued_size;
     return queued < max ? (uint32_t)(max - queued) : 0;
 }

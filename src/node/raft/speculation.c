@@ -85,10 +85,6 @@ static int apply_within(struct machine *machine,
     machine->meter.node = ceiling != 0 ? &lowered : NULL;
     const int err = machine_apply(machine, machine->meta.applied_index + 1, entry, reply);
     machine->meter.node = node;
-    if (node != NULL) {
-        node->lent = lowered.lent;
-        node->has_paused = lowered.has_paused;
-    }
     return err;
 }
 

@@ -17,6 +17,8 @@
 #define JOBS_SIZE_MAX ((size_t)1024 * 1024)
 /* After this many misses a read blocks the loop: it may need more than the cache holds. */
 #define MISSES_MAX 32
+/* Marks a read that has made a claim. It waits for no fetch, which would let its grant lapse. */
+#define MISSES_OF_CLAIM (MISSES_MAX + 1)
 /* A read with more misses than one lookup in a collection needs is treated as a scan. */
 #define SEARCH_MISSES 8
 /* A scan reads ahead, twice as far each time. */
@@ -164,6 +166,7 @@ static void resume(struct router *router, struct node_request *request)
 void fetching_init(struct router *router)
 {
     list_init(&router->fetching.jobs);
+    list_init(&router->fetching.for_memory);
 }
 
 void fetching_deinit(struct router *router)
@@ -217,6 +220,51 @@ bool fetching_end_read(struct router *router, struct replica *replica, struct no
     request->index = replica->raft.applied_index;
     wait_before(&job->reads, request);
     return true;
+}
+
+Q_NOINLINE bool fetching_awaits_memory(struct router *router,
+                                       struct replica *replica,
+                                       struct node_request *request,
+                                       int err)
+{
+    if (err != METER_WAITS) {
+        ledger_release(router->ctx->ledger, ledger_claim_of(CLAIM_READ, request->id));
+        return false;
+    }
+    request->attempt.misses = MISSES_OF_CLAIM;
+    request->index = replica->raft.applied_index;
+    wait_before(&router->fetching.for_memory, request);
+    return true;
+}
+
+void fetching_poll_memory(struct router *router)
+{
+    struct memory_ledger *ledger = router->ctx->ledger;
+    struct list *all = &router->fetching.for_memory;
+    struct list due;
+    list_init(&due);
+    size_t vacancies = LEDGER_CLAIMS_MAX - ledger->claim_count;
+    bool is_due = true;
+    for (struct list *link = all->next; link != all;) {
+        struct node_request *request = request_at(link);
+        const ledger_claim_id claim = ledger_claim_of(CLAIM_READ, request->id);
+        link = link->next;
+        if (request->attempt.misses == MISSES_OF_CLAIM) {
+            const bool is_granted = ledger_renew(ledger, claim);
+            /* A read that found the ledger's queue full makes its claim again. */
+            const bool asks_again =
+                !is_granted && !ledger_is_waiting(ledger, claim) && vacancies > 0;
+            vacancies -= asks_again;
+            is_due = is_granted || asks_again;
+        }
+        if (is_due) {
+            list_remove(&request->link);
+            list_append(&due, &request->link);
+        }
+    }
+    while (!list_is_empty(&due)) {
+        resume(router, request_at(due.next));
+    }
 }
 
 bool fetching_awaits_key(struct router *router, struct node_request *request)

@@ -3,7 +3,7 @@
  * A read is tried without I/O. If it misses, its reply is dropped, the fetcher of node/env.h brings
  * the block into the engine's cache, and the read runs again on the state of that time. A fetch
  * carries no data back, so it cannot make a read stale. Without a fetcher, reads wait where they
- * are.
+ * are. A large read waits for memory (base/ledger.h) in the same way.
  */
 #ifndef Q_NODE_ROUTER_FETCHING_H
 #define Q_NODE_ROUTER_FETCHING_H
@@ -14,8 +14,9 @@
 struct replica;
 
 struct fetching {
-    struct list jobs; /* Owned: the fetches under way. */
-    size_t size;      /* Their bytes. */
+    struct list jobs;       /* Owned: the fetches under way. */
+    struct list for_memory; /* Reads that wait for the ledger, each before those that follow it. */
+    size_t size;            /* Their bytes. */
     bool is_trying;
     uint64_t fetches_total;
 };
@@ -34,8 +35,16 @@ void fetching_begin_read(struct router *router, const struct node_request *reque
 bool fetching_end_read(struct router *router,
                        struct replica *replica,
                        struct node_request *request);
+/* After a read that has returned `err`: makes it wait for its claim, or releases that. */
+bool fetching_awaits_memory(struct router *router,
+                            struct replica *replica,
+                            struct node_request *request,
+                            int err);
 /* Makes a leaderless read wait until the local replica has its key in memory. */
 bool fetching_awaits_key(struct router *router, struct node_request *request);
+
+/* After each tick of the ledger. */
+void fetching_poll_memory(struct router *router);
 
 /* Starts fetching the keys of the entries [first, last], so that applying them waits less. */
 void fetching_warm_entries(struct router *router,

@@ -97,13 +97,17 @@ static void serve_read(struct router *router,
     /* The machine does not count the rows of a scan. */
     router->timing.work_before =
         timing_work_of(&replica->machine) - (asked->op == OP_SCAN ? TIMED_WORK_MIN : 0);
+    replica->machine.meter.claim = ledger_claim_of(CLAIM_READ, request->id);
     const int read_err =
         machine_read_at(&replica->machine, asked, request->read_now_ms, reply, &due_ms);
+    replica->machine.meter.claim = 0;
     replica->machine.placed = (struct placed_key){0};
     request->version = (struct dot){replica->machine.met_hlc, ORIGIN_RAFT};
     router->read_bytes += buf_size(reply);
     timing_end_command(router, &replica->machine, request, buf_size(reply));
     if (!fetching_end_read(router, replica, request) &&
+        (router->ctx->ledger->claim_count == 0 ||
+         !fetching_awaits_memory(router, replica, request, read_err)) &&
         (read_err != Q_OK || !expiring_wait(replica, request, due_ms))) {
         request_finish(router, request, buf_bytes(reply));
     }

@@ -18,7 +18,7 @@
  * READING      a ReadIndex round                  request_start_read    replica.reading
  * READY        `index` to be applied              request_make_ready    replica.ready
  * DUE          shard time, a change or followers  expiring_wait, polls  replica.due_reads
- * FETCHING     the disk                           fetching_end_read     a fetch's
+ * FETCHING     the disk, or memory                fetching_end_read     a fetch's
  * COUNTING     its count of keys to end           counting_begin        counting
  * RUNNING      its long script to end             long_scripts/runs.c   the script's
  * COORDINATED  leaderless replicas                round_new             none

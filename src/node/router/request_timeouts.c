@@ -170,8 +170,9 @@ static void expire(struct router *router, struct node_request *request)
                        "an earlier command of this connection did not end in time; nothing was "
                        "done");
     } else if (request->state == REQUEST_FETCHING) {
-        request_refuse(router, request, "TRYAGAIN",
-                       "reading from the disk took longer than the request may");
+        request_refuse(
+            router, request, "TRYAGAIN",
+            "reading from the disk took longer than the request may, or waiting for memory did");
     } else if (request->state == REQUEST_RUNNING) {
         request_refuse(router, request, "TRYAGAIN", "the script took longer than the request may");
     } else if (request->state == REQUEST_COUNTING) {
@@ -251,6 +252,7 @@ void requests_stop(struct router *router)
         }
         link = list_first(&router->deadlines);
     }
+    scatter_stop(router);
     cross_shard_stop(router->cross_shard);
     long_scripts_deinit(router);
     resolver_deinit(router);

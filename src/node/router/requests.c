@@ -179,7 +179,7 @@ Q_NOINLINE static bool fits_in_memory(struct command_memory *memory, struct node
 {
     const uint64_t copies = request_is_write(request) ? METER_ENTRY_COPIES_MIN : METER_REPLY_COPIES;
     const uint64_t size = request_encoded_size(&request->request);
-    if (meter_try_borrow(memory, copies * size, size)) {
+    if (meter_affords(memory, copies * size, size)) {
         return true;
     }
     char refusal[METER_REFUSAL_SIZE];

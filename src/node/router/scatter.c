@@ -55,6 +55,7 @@ struct part {
 struct scatter {
     struct router *router;      /* Borrowed. */
     struct node_request *whole; /* Borrowed. */
+    struct list link;           /* In router->gathering while it waits for memory. */
     enum op op;
     enum spread spread;
     struct part *parts; /* Owned. */
@@ -71,6 +72,7 @@ struct scatter {
 
 static void scatter_free(struct scatter *scatter)
 {
+    list_remove(&scatter->link);
     for (size_t i = 0; i < scatter->part_count; i++) {
         buf_deinit(&scatter->parts[i].reply);
     }
@@ -271,6 +273,24 @@ static void gather_replicas(const struct scatter *scatter, struct buf *out)
     }
 }
 
+/* False while the copies of a large reply wait for memory. */
+static bool reserve_reply(struct scatter *scatter)
+{
+    struct memory_ledger *ledger = scatter->router->ctx->ledger;
+    if (scatter->value_bytes <= ledger_room(ledger, 0) ||
+        find_outcome(scatter, OUTCOME_REFUSED) != NULL) {
+        return true;
+    }
+    const ledger_claim_id claim = ledger_claim_of(CLAIM_GATHERING, scatter->parts[0].base.id);
+    if (!ledger_reserve(ledger, claim, scatter->value_bytes,
+                        scatter->value_bytes / (1 + METER_REPLY_COPIES))) {
+        list_append(&scatter->router->gathering, &scatter->link);
+        return false;
+    }
+    ledger_release(ledger, claim);
+    return true;
+}
+
 static void gather(struct scatter *scatter)
 {
     struct node_request *whole = scatter->whole;
@@ -325,7 +345,8 @@ static void submit_parts(struct scatter *scatter, const struct bytes *args)
         request_submit(scatter->router, &part->base, part->group);
     }
     scatter->is_submitting = false;
-    if (scatter->next == scatter->part_count && scatter->open_count == 0) {
+    if (scatter->next == scatter->part_count && scatter->open_count == 0 &&
+        reserve_reply(scatter)) {
         gather(scatter);
     }
 }
@@ -338,7 +359,7 @@ static void part_done(struct node_request *request, struct bytes reply)
     /* The values are in their parts, in the whole reply, and printed. */
     scatter->value_bytes += scatter->op == OP_MGET ? (1 + METER_REPLY_COPIES) * reply.size : 0;
     const uint64_t in_parts = scatter->value_bytes / (1 + METER_REPLY_COPIES);
-    if (!meter_try_borrow(memory, scatter->value_bytes, in_parts)) {
+    if (!meter_affords(memory, scatter->value_bytes, in_parts)) {
         meter_refuse(&part->reply, memory->limit);
     } else {
         buf_append(&part->reply, reply);
@@ -550,6 +571,7 @@ bool scatter_submit(struct router *router, struct node_request *whole)
         return false;
     }
     struct scatter *scatter = heap_alloc(sizeof *scatter);
+    list_init(&scatter->link);
     scatter->router = router;
     scatter->whole = whole;
     scatter->op = request.op;
@@ -587,4 +609,34 @@ bool scatter_submit(struct router *router, struct node_request *whole)
     submit_parts(scatter, args);
     heap_free(args);
     return true;
+}
+
+static void take_waiting(struct router *router, struct list *out)
+{
+    list_init(out);
+    while (!list_is_empty(&router->gathering)) {
+        struct list *link = router->gathering.next;
+        list_remove(link);
+        list_append(out, link);
+    }
+}
+
+void scatter_poll_memory(struct router *router)
+{
+    struct list waiting;
+    take_waiting(router, &waiting);
+    while (!list_is_empty(&waiting)) {
+        struct scatter *scatter = LIST_ITEM(waiting.next, struct scatter, link);
+        list_remove(&scatter->link);
+        if (reserve_reply(scatter)) {
+            gather(scatter);
+        }
+    }
+}
+
+void scatter_stop(struct router *router)
+{
+    while (!list_is_empty(&router->gathering)) {
+        gather(LIST_ITEM(router->gathering.next, struct scatter, link));
+    }
 }

@@ -668,7 +668,7 @@ Q_NOINLINE struct payload *scripting_evaluate(struct router *router,
     struct script_context asking = {
         .router = router, .replica = replica, .speculation = speculation};
     const struct evaluation_host host = script_host_of(&asking, decoded);
-    const struct script_slice slice = long_scripts_direct_slice(router, decoded);
+    const struct script_slice slice = long_scripts_direct_slice(router, decoded, 0);
     struct evaluation evaluation = {
         .sandbox = sandbox, .machine = &speculation->machine, .host = &host, .usage.slice = &slice};
     take_spares(router, &evaluation);
@@ -699,7 +699,7 @@ Q_NOINLINE void scripting_read(struct router *router,
     }
     struct script_context asking = {.router = router, .replica = replica};
     const struct evaluation_host host = script_host_of(&asking, &request->request);
-    const struct script_slice slice = long_scripts_direct_slice(router, decoded);
+    const struct script_slice slice = long_scripts_direct_slice(router, decoded, 0);
     struct evaluation evaluation = {.sandbox = sandbox_for(router),
                                     .machine = &replica->machine,
                                     .host = &host,
@@ -762,7 +762,7 @@ bool scripting_run_in(struct router *router,
     }
     struct script_context asking = {.router = router, .keyspace = keyspace};
     const struct evaluation_host host = script_host_of(&asking, &decoded);
-    const struct script_slice slice = long_scripts_direct_slice(router, &decoded);
+    const struct script_slice slice = long_scripts_direct_slice(router, &decoded, workspace->claim);
     struct evaluation evaluation = {
         .sandbox = sandbox_for(router), .host = &host, .usage.slice = &slice};
     defer_members_without_text(router, workspace, at);

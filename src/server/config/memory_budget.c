@@ -6,6 +6,7 @@
 #include "net/peer_link.h"
 #include "node/raft/changes.h"
 #include "node/router/blocking/stream_history.h"
+#include "server/cgroup.h"
 #include "server/config/options_private.h"
 
 #include <inttypes.h>
@@ -20,8 +21,8 @@
 /* Of a cell, without a budget. Hot rows are in the table, so this is mostly for filters and
  * indexes. */
 #define BLOCK_CACHE_DEFAULT (48 * MIB)
-/* Shares are 64ths of the rest. What they leave over is for RocksDB's compactions, copies of large
- * values on their way, and the allocator. */
+/* Shares are 64ths of the rest. They are upper bounds: when several parts are full at once, the
+ * ledger shrinks the caches. */
 #define SHARES            64
 #define SHARE_TABLE       12
 #define SHARE_LOG         12
@@ -30,11 +31,16 @@
 #define SHARE_REQUESTS    4
 #define SHARE_LOG_PENDING 4
 #define SHARE_PEER_QUEUE  2
+#define SHARE_PEER_WINDOW 1
+#define SHARE_PEER_PIECES 12
+#define SHARE_BULK        4
 #define SHARE_CHANGES     1
 #define SHARE_STREAMS     1
 /* Of the whole budget, for the largest value: it is copied about ten times between the client's
  * socket and a compaction. */
 #define VALUE_PART 32
+/* Of the whole budget, for the input rows of a compaction. */
+#define COMPACTION_PART 7
 /* Lua may use this part of the budget, and at least so much if a command may. */
 #define SCRIPT_PART 8
 #define SCRIPT_MIN  (64 * MIB)
@@ -63,7 +69,7 @@ static uint64_t budget_size(const struct options *options, uint64_t cgroup_limit
     if (is_explicit(options)) {
         return (options_number(options, "memory") + split - 1) / split;
     }
-    return cgroup_limit / split < MEMORY_AMPLE ? (cgroup_limit + split - 1) / split : 0;
+    return cgroup_limit != CGROUP_NO_LIMIT ? (cgroup_limit + split - 1) / split : 0;
 }
 
 static bool offer(struct options *options, struct setting_share share, struct option_error error)
@@ -142,7 +148,8 @@ bool memory_budget_plan(struct options *options,
         {"clients-max", size / BYTES_PER_CLIENT, 0},
         {"waiting-max", size / BYTES_PER_REQUEST, 0},
     };
-    for (size_t i = 0; i < sizeof settings / sizeof settings[0]; i++) {
+    const bool is_ample = !is_explicit(options) && size >= MEMORY_AMPLE;
+    for (size_t i = 0; !is_ample && i < sizeof settings / sizeof settings[0]; i++) {
         if (!offer(options, settings[i], (struct option_error){error, error_size})) {
             return false;
         }
@@ -150,10 +157,11 @@ bool memory_budget_plan(struct options *options,
     const uint64_t for_kept = LOG_PER_KEPT * options_number(options, "log-keep-bytes");
     *out_budget = (struct memory_budget){
         .size = size,
+        .trim_size = is_ample ? 0 : size,
         .source = is_explicit(options) ? "setting" : "cgroup",
         .block_cache = min_u64(SHARE_BLOCK_CACHE * unit,
                                is_explicit(options) ? size : cells * BLOCK_CACHE_DEFAULT),
-        .log = for_kept > SHARE_LOG * unit ? for_kept : SHARE_LOG * unit,
+        .log = is_ample ? 0 : max_u64(for_kept, SHARE_LOG * unit),
         .command = meter_limit_of_budget(size),
         .requests = min_u64(SHARE_REQUESTS * unit, cells * WAITING_BYTES_MAX),
         .log_pending = min_u64(SHARE_LOG_PENDING * unit, cells * LOG_PENDING_MAX),
@@ -161,6 +169,10 @@ bool memory_budget_plan(struct options *options,
         .stream_history = min_u64(max_u64(SHARE_STREAMS * unit, cells * STREAM_HISTORY_BYTES_MIN),
                                   cells * STREAM_HISTORY_BYTES_MAX),
         .peer_queue = min_u64(SHARE_PEER_QUEUE * unit, cells * PEER_QUEUE_SIZE_MAX),
+        .peer_window = SHARE_PEER_WINDOW * unit,
+        .peer_pieces = SHARE_PEER_PIECES * unit,
+        .bulk = SHARE_BULK * unit,
+        .compaction_rows = size / COMPACTION_PART,
     };
     return true;
 }
@@ -175,4 +187,7 @@ void memory_budget_divide(struct memory_budget *budget, size_t cell_count)
     budget->changes /= cell_count;
     budget->stream_history /= cell_count;
     budget->peer_queue /= cell_count;
+    budget->peer_window /= cell_count;
+    budget->peer_pieces /= cell_count;
+    budget->bulk /= cell_count;
 }

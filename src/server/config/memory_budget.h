@@ -1,8 +1,8 @@
 /* One memory budget for a process, and the sizes of the caches and buffers that follow from it.
  *
- * The budget is --memory, or else the cgroup's limit. Each part gets a fixed share
- * (docs/decisions/0054-one-memory-budget.md). A part that has a setting of its own gets its share
- * as that setting's default, so an explicit value wins and --print-config shows the result.
+ * The budget is --memory, or else the cgroup's limit. Each part gets a share as its largest
+ * size, which the ledger may lower (base/ledger.h). A part that has a setting of its own gets its
+ * share as that setting's default, so an explicit value wins and --print-config shows the result.
  */
 #ifndef Q_SERVER_CONFIG_MEMORY_BUDGET_H
 #define Q_SERVER_CONFIG_MEMORY_BUDGET_H
@@ -12,12 +12,13 @@
 /* The least for a process with one cell, and for each further cell. */
 #define MEMORY_MIN      ((uint64_t)80 * 1024 * 1024)
 #define MEMORY_CELL_MIN ((uint64_t)48 * 1024 * 1024)
-/* A cgroup's limit from here on leaves every default as it is, and is no budget. */
+/* A cgroup's limit from here on leaves every default as it is, and the allocator too. */
 #define MEMORY_AMPLE ((uint64_t)4 * 1024 * 1024 * 1024)
 
 /* The parts that have no setting, in bytes; 0 = the part's own default. */
 struct memory_budget {
     uint64_t size;      /* Of the whole process; 0 = there is no budget. */
+    uint64_t trim_size; /* The budget for server/allocator.h; 0 under an ample limit. */
     const char *source; /* "setting", "cgroup" or "none". */
     size_t block_cache; /* Never 0. */
     size_t log;         /* Hard limit of the logs in memory. */
@@ -25,8 +26,12 @@ struct memory_budget {
     size_t log_pending;
     size_t changes;
     size_t stream_history;
-    size_t command;    /* For the one that is running (db/machine/meter.h). */
-    size_t peer_queue; /* Of each link. */
+    size_t command;         /* For the one that is running (db/machine/meter.h). */
+    size_t peer_queue;      /* Of each link. */
+    size_t peer_window;     /* Unacknowledged, of a shard's entries or of a transfer to one peer. */
+    size_t peer_pieces;     /* Large messages that wait for one peer. */
+    size_t bulk;            /* The buffers of snapshots, transfers, reshards and backups. */
+    size_t compaction_rows; /* The input rows of a compaction. Cells share one thread for those. */
 };
 
 /* Finds the budget and offers its shares to `options`. False: it is below the minimum, and `error`

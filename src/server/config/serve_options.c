@@ -49,7 +49,7 @@ static const struct option_spec specs[] = {
      0, NULL},
     {"memory", OPTION_SIZE, false, OPTION_AUTO,
      "memory budget, at least 80M; it sizes the caches and buffers that you do not set. auto uses "
-     "the cgroup's limit if that is below 4G, and 0 sets no budget",
+     "the cgroup's limit, and 0 sets no budget",
      0, (uint64_t)1 << 40, NULL},
     {"print-config", OPTION_SWITCH, true, "false", "print every setting with its origin, and exit",
      0, 0, NULL},

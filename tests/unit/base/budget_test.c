@@ -1,5 +1,6 @@
 /* base/budget: who is held back, who has to go, and who never. */
 #include "base/budget.h"
+#include "base/ledger.h"
 #include "harness/test.h"
 
 #define HOLDERS 100
@@ -123,7 +124,31 @@ TEST(those_that_can_be_held_back_never_pass_the_limit)
     EXPECT(budget.used <= LIMIT && budget.given_up == 0);
 }
 
-TEST_MAIN(CASE(what_a_holder_has_of_its_own_is_not_taken_from_the_budget),
+static bool is_third(struct budget_holder *held)
+{
+    const struct holder *holder = LIST_ITEM(held, struct holder, held);
+    return holder == &holder->world->holders[2];
+}
+
+TEST(with_a_ledger_one_large_holder_is_outside_the_limit_and_stalled_ones_go_first)
+{
+    struct world world;
+    struct memory_ledger ledger = {0};
+    begin(&world);
+    world.budget.ledger = &ledger;
+    const size_t sizes[] = {2 * LIMIT, LIMIT / 2, LIMIT / 4, LIMIT / 2};
+    for (size_t i = 0; i < 4; i++) {
+        EXPECT(world.given_up == 0);
+        world.holders[i].held.is_stalled = is_third;
+        hold(&world, i, sizes[i], true);
+        budget_enforce(&world.budget);
+    }
+    budget_make_room(&world.budget);
+    EXPECT(world.given_up == 1 && world.holders[2].given_up_as == 1);
+}
+
+TEST_MAIN(CASE(with_a_ledger_one_large_holder_is_outside_the_limit_and_stalled_ones_go_first),
+          CASE(what_a_holder_has_of_its_own_is_not_taken_from_the_budget),
           CASE(nobody_has_to_go_at_the_limit_and_one_past_it),
           CASE(who_moves_stays_although_it_holds_more_than_those_that_do_not),
           CASE(the_last_holder_may_have_more_than_the_limit),

@@ -166,8 +166,9 @@ TEST(the_compaction_of_ingested_parts_counts_as_large)
     install(&scene, 1);
     const struct rocks_handles rocks = rocks_handles_of(scene.rocks);
     rocksdb_compact_range(rocks.db, NULL, 0, NULL, 0);
-    const struct compaction_gate *gate = rocks_loader_gate(rocks.loader);
-    EXPECT(!atomic_load(&gate->is_blocking) && gate->base_bytes > UINT32_MAX);
+    struct compaction_gate *gate = rocks_loader_gate(rocks.loader);
+    EXPECT(compaction_gate_update(gate, COMPACTION_UNLIMITED).held == 0 &&
+           gate->base_bytes > UINT32_MAX);
     expect_installed_and_close(&scene, 1);
 }
 

@@ -133,8 +133,8 @@ TEST(compactions_are_urgent_only_until_their_backlog_is_gone)
 static uint64_t estimate_of_compaction(struct scene *scene)
 {
     rocksdb_compact_range(scene->db, NULL, 0, NULL, 0);
-    const struct compaction_gate *gate = rocks_loader_gate(scene->loader);
-    REQUIRE(!atomic_load(&gate->is_blocking)); /* Shows TSan that the compaction has ended. */
+    struct compaction_gate *gate = rocks_loader_gate(scene->loader);
+    REQUIRE(compaction_gate_update(gate, COMPACTION_UNLIMITED).held == 0);
     return gate->base_bytes;
 }
 

@@ -15,6 +15,7 @@
  * goes that is flushed and that no live follower lacks.
  */
 #include "base/mark.h"
+#include "base/min_max.h"
 #include "node/context/context.h"
 #include "node/context/log_memory.h"
 #include "node/control/lifecycle/checkpoint.h"
@@ -365,6 +366,33 @@ static void shrink_log(struct control *control, uint64_t target)
     const struct wal_stats stats = wal_stats(control->ctx->wal);
     free_segments(control, stats.segments, true);
     rewrite_uncommitted(control, stats.disk_bytes - target);
+}
+
+void compaction_follow_ledger(struct control *control)
+{
+    struct node_context *ctx = control->ctx;
+    struct lifecycle *lifecycle = control->lifecycle;
+    const uint64_t limit = ledger_limit(ctx->ledger, LEDGER_LOG, UINT64_MAX);
+    if (!ctx->booted || ctx->log_memory <= limit || limit >= ctx->options.log_memory_max) {
+        lifecycle->log_memory_low = 0;
+        return;
+    }
+    const size_t count = groups_replica_count(control->groups);
+    const uint64_t level = count > 0 ? find_level(control->groups, limit / 4) : 0;
+    for (size_t i = 0; i < count; i++) {
+        struct replica *replica = groups_replica_at(control->groups, i);
+        uint64_t persisted = 0;
+        if (replica->raft.log.bytes > level && read_persisted(replica, &persisted)) {
+            compact(control, replica, level, 0,
+                    min_u64(persisted, shrinking_bound(control, replica)));
+        }
+    }
+    /* A leaderless replica that lacks more than its peers keep needs a whole transfer. */
+    leaderless_shards_trim(control->leaderless, ctx->options.log_keep_bytes / 2);
+    lifecycle->log_memory_low = min_u64(lifecycle->log_memory_low, ctx->log_memory);
+    if (ctx->log_memory > lifecycle->log_memory_low + limit && flush_for_memory(control)) {
+        lifecycle->log_memory_low = ctx->log_memory;
+    }
 }
 
 uint64_t compaction_deadline(const struct control *control)

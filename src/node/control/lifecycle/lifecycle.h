@@ -56,5 +56,7 @@ void recovery_free(struct recovery *recovery);
 /* compaction.c */
 void compaction_tick(struct control *control);
 uint64_t compaction_deadline(const struct control *control);
+/* Cuts the logs toward a limit that the memory ledger has lowered. No shard waits for that. */
+void compaction_follow_ledger(struct control *control);
 
 #endif

@@ -18,6 +18,7 @@ struct lifecycle {
     uint64_t compact_at_ms;    /* Next look at them. */
     uint64_t log_bytes_left;   /* In the logs, after they were last cut for their size. */
     uint64_t log_memory_retry; /* Below this size of the logs, freeing some is not tried again. */
+    uint64_t log_memory_low;   /* The lowest since a flush was last started for the ledger. */
     uint64_t flush_poll_at_ms; /* The next check, while ctx->log_awaits_flush. */
     size_t leaving_count;      /* Replicas that are to be retired. */
     struct retired *retired;   /* Owned array: groups that had a replica here, or rows of one. */

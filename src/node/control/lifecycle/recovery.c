@@ -117,15 +117,9 @@ static bool log_fits(const struct stream *stream, const struct shard_meta *meta)
     return stream->entries[applied - start - 1].term == meta->applied_term;
 }
 
-/* Under a memory budget, a window must fit in the peer's send queue, which is half of
- * log_pending_max, and in the memory of a follower that has paused applying (log_is_full). */
 static size_t window_bytes_of(const struct node_context *ctx)
 {
-    const uint64_t limits[] = {ctx->options.log_pending_max, ctx->options.log_memory_max};
-    size_t size = INFLIGHT_BYTES_MAX;
-    for (size_t i = 0; i < sizeof limits / sizeof limits[0]; i++) {
-        size = limits[i] > 0 && limits[i] / 4 < size ? (size_t)(limits[i] / 4) : size;
-    }
+    const size_t size = meter_lower(ctx->options.window_bytes_max, INFLIGHT_BYTES_MAX);
     return size > WINDOW_BYTES_MIN ? size : WINDOW_BYTES_MIN;
 }
 

@@ -20,8 +20,6 @@
 #define TINY_PART_SIZE ((size_t)1024)
 /* The smallest window, in parts. */
 #define WINDOW_PARTS_MIN 2
-/* The window takes at most 1 / BUDGET_SHARE of the memory for requests in flight. */
-#define BUDGET_SHARE 4
 /* The window does not grow once parts wait this long in queues. */
 #define QUEUE_MS_MAX 120
 /* The link idles between two ranges, so a range has one window for each RANGE_MS of latency. */
@@ -148,10 +146,11 @@ static void adjust_window(struct copy_sender *sender, const struct part *part)
     } else if (round->was_full) {
         window += round->queue_ms < allowed_ms / 2 ? window / 2 : window / 8;
     }
-    const size_t share = sender->control->ctx->options.waiting_bytes_max / BUDGET_SHARE;
+    const struct node_context *ctx = sender->control->ctx;
     const size_t least = WINDOW_PARTS_MIN * sender->part_size;
     const size_t most = RESHARDING_WINDOW_PARTS_MAX * sender->part_size;
-    window = share > 0 && share < window ? share : window;
+    window =
+        ledger_limit(ctx->ledger, LEDGER_BULK, meter_lower(ctx->options.window_bytes_max, window));
     sender->window = window < least ? least : window < most ? window : most;
     *round = (struct round_trip){.began_ms = now_of(sender), .queue_ms = UINT64_MAX};
 }

@@ -71,9 +71,10 @@ static bool has_room(const struct leaderless_replica *replica, const struct tran
     for (uint32_t i = sender->acknowledged_count; i != sender->sent_count; i++) {
         size += sender->pages[i % WINDOW_MAX].size;
     }
-    /* Under a memory budget, a link's queue holds a sixth of what the log may. */
-    const uint64_t budget = replica->ctx->options.log_memory_max;
-    if (budget > 0 && size > budget / 8 && size > WINDOW_MIN * PAGE_SIZE) {
+    const struct node_context *ctx = replica->ctx;
+    if (size > ledger_limit(ctx->ledger, LEDGER_BULK,
+                            meter_lower(ctx->options.window_bytes_max, SIZE_MAX)) &&
+        size > WINDOW_MIN * PAGE_SIZE) {
         return false;
     }
     /* A page that travels in pieces would be overtaken by the next one. */

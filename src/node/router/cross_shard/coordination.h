@@ -14,7 +14,7 @@ enum phase {
     PHASE_QUEUED, /* Its grants; with cluster version 3, the time to ask for them again. */
     PHASE_FETCHING,
     PHASE_WATCHING,
-    PHASE_RUNNABLE, /* Its script's text, its turn, or the end of a long run. */
+    PHASE_RUNNABLE, /* Its script's text, its turn, memory, or the end of a long run. */
     PHASE_VALIDATING,
     PHASE_PAUSING, /* coordinator_resume. */
     PHASE_DECIDING,
@@ -70,6 +70,9 @@ struct coordination {
     uint32_t renewed_round;    /* The last round that asked all shards. */
     uint64_t renewed_ms;       /* When that round began. */
     uint64_t moved_ms;         /* When its place in the queue last changed; 0 = it is not queued. */
+    uint64_t yields_at_ms; /* When its grant gives way to a compaction that it holds back; or 0. */
+    uint32_t memory_wait_ms; /* Added to its deadline. */
+    bool awaits_memory;
     bool takes_locks;
     bool awaits_grants; /* This attempt sends ACQUIRE and AWAIT in place of LOCK. */
     bool may_hold_locks;

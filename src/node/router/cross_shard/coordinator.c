@@ -67,7 +67,6 @@ static void count_rows(struct coordination *transaction, size_t bytes)
 {
     transaction->coordinator->row_bytes += bytes - transaction->row_bytes;
     transaction->row_bytes = bytes;
-    meter_borrow(transaction->coordinator->host->memory, transaction->coordinator->row_bytes);
 }
 
 bool coordination_has_room(const struct coordination *transaction, size_t size)

@@ -116,7 +116,8 @@ static void settle(struct lock_recovery *recovery,
 {
     const struct cross_shard_host *host = recovery->host;
     const bool is_committed = row->state == LOCK_COMMITTED;
-    meter_borrow(host->memory, METER_ENTRY_COPIES * row->deliveries_size);
+    /* Without a claim it cannot fail. */
+    (void)meter_reserve(host->memory, 0, METER_ENTRY_COPIES * row->deliveries_size, 0);
     struct buf deliveries = {0};
     const int err = is_committed ? lock_owner_read_deliveries(machine, row, &deliveries) : Q_OK;
     if (err != Q_OK) {

@@ -12,6 +12,10 @@
 #define REPEAT_MS 10
 /* After this many rounds that found new keys, a timeout is attributed to them. */
 #define KEY_ROUNDS_MANY 16
+/* Waiting for memory extends the deadline by at most so much. */
+#define MEMORY_WAIT_MS_MAX 20000
+/* The longest time for which its grant holds a compaction back. */
+#define HOLD_COMPACTION_MS 500
 
 static uint64_t now_ms_of(const struct coordination *transaction)
 {
@@ -92,6 +96,9 @@ static void give_up(struct coordination *transaction)
     const struct cross_shard_host *host = transaction->coordinator->host;
     if (waits_for_reshard(transaction)) {
         coordination_fail(transaction, "TRYAGAIN", "the keyspace is being resharded");
+    } else if (transaction->awaits_memory) {
+        coordination_fail(transaction, "TRYAGAIN",
+                          "waiting for memory took longer than the request may");
     } else if (transaction->key_rounds >= KEY_ROUNDS_MANY) {
         coordination_fail(transaction, "TRYAGAIN",
                           "finding the undeclared keys one by one took longer than the request "
@@ -223,6 +230,9 @@ static void begin_attempt(struct coordination *transaction)
     transaction->has_lost_answer = false;
     transaction->head.id =
         (struct attempt_id){++coordinator->last_number, host->process(host->context)};
+    if (host->memory != NULL && host->memory->ledger != NULL) {
+        workspace->claim = ledger_claim_of(CLAIM_TRANSACTION, coordinator->last_number);
+    }
     transaction->head.home = workspace->shards[0]->group;
     transaction->head.map_version = host->map_version(host->context);
     transaction->head.round = 0;
@@ -288,8 +298,56 @@ static void wait_in_queue(struct coordination *transaction)
 
 /* ---- running ---- */
 
+static void await_memory(struct coordination *transaction)
+{
+    const uint64_t now_ms = now_ms_of(transaction);
+    const uint64_t waited_ms = transaction->awaits_memory ? now_ms - transaction->polled_ms : 0;
+    if (transaction->memory_wait_ms + waited_ms <= MEMORY_WAIT_MS_MAX) {
+        transaction->memory_wait_ms += (uint32_t)waited_ms;
+        transaction->order.deadline_ms += waited_ms;
+    }
+    transaction->polled_ms = now_ms;
+    transaction->awaits_memory = true;
+    coordination_wait(transaction, PHASE_RUNNABLE, LEDGER_TICK_MS);
+}
+
+/* Writes go on beside the grant, and add to the compaction that it holds back. */
+static bool yields_to_compaction(struct coordination *transaction, struct memory_ledger *ledger)
+{
+    if (ledger->compaction_wanted == 0 || !ledger_renew(ledger, transaction->workspace.claim)) {
+        transaction->yields_at_ms = 0;
+    } else if (transaction->yields_at_ms == 0) {
+        transaction->yields_at_ms = now_ms_of(transaction) + HOLD_COMPACTION_MS;
+    } else if (now_ms_of(transaction) >= transaction->yields_at_ms) {
+        transaction->yields_at_ms = 0;
+        workspace_release_memory(&transaction->workspace);
+        return true;
+    }
+    return false;
+}
+
+/* Rows stay in memory while a transaction waits, so with many it claims the whole limit at once. */
+static bool reserve_memory(struct coordination *transaction)
+{
+    const struct workspace *workspace = &transaction->workspace;
+    if (workspace->claim == 0) {
+        return true;
+    }
+    struct memory_ledger *ledger = workspace->memory->ledger;
+    const uint64_t rows = workspace_bytes(workspace);
+    const uint64_t bytes = rows > ledger_room(ledger, 0) ? workspace->memory->limit : 0;
+    if (yields_to_compaction(transaction, ledger) ||
+        (transaction->awaits_memory && ledger_is_waiting(ledger, workspace->claim)) ||
+        !ledger_reserve(ledger, workspace->claim, bytes, rows)) {
+        return false;
+    }
+    transaction->awaits_memory = false;
+    return true;
+}
+
 static void decide(struct coordination *transaction)
 {
+    workspace_release_memory(&transaction->workspace); /* Its entries make their own claims. */
     call_to_decide(transaction);
     coordination_wait(transaction, PHASE_DECIDING, 0);
 }
@@ -363,6 +421,7 @@ static void act_on(struct coordination *transaction, enum run_result result)
         transaction->takes_locks = true;
         restart(transaction);
         return;
+    case RUN_NEEDS_MEMORY: await_memory(transaction); return;
     case RUN_IS_STALE: restart(transaction); return;
     case RUN_TOO_BIG:
         coordination_fail_too_big(transaction);
@@ -452,6 +511,8 @@ static void go_on(struct coordination *transaction)
         (needs_renewal(transaction) ? renew_for_script : run)(transaction);
     } else if (needs_renewal(transaction)) {
         ask_for_rows(transaction, true);
+    } else if (!reserve_memory(transaction)) {
+        await_memory(transaction);
     } else if (!is_loaded) {
         ask_for_rows(transaction, false);
     } else {

@@ -38,7 +38,8 @@ uint64_t long_scripts_deadline(const struct router *router);
 
 /* How far the request may run directly. */
 struct script_slice long_scripts_direct_slice(const struct router *router,
-                                              const struct request *request);
+                                              const struct request *request,
+                                              ledger_claim_id claim);
 /* Takes over the request and the speculation. False: the request is to be tried again later. */
 bool long_scripts_take_write(struct router *router,
                              const struct overrun *overrun,

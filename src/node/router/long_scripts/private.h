@@ -39,7 +39,8 @@ struct long_script {
     uint64_t slice_number; /* Of its last slice. */
     unsigned kill_kinds;   /* KILL_SCRIPTS, KILL_FUNCTIONS or both. */
     int err;
-    bool wants_memory;
+    size_t wanted_memory; /* Above that of its slice; 0 = none. */
+    ledger_claim_id claim;
     bool must_stop;
     bool has_returned;
     bool is_killed;

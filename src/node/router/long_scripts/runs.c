@@ -47,6 +47,7 @@ static struct long_script *take_request(struct router *router,
     struct payload *payload = payload_ref(request_body_payload(overrun->request));
     struct long_script *script = long_script_new(router, kind, payload, direct->keyspace);
     script->group = overrun->replica->group;
+    script->claim = ledger_claim_of(CLAIM_SCRIPT, overrun->request->id);
     script->context.lines_to_skip = direct->line_count;
     request_wait(overrun->request, REQUEST_RUNNING, &script->waiter);
     return script;
@@ -265,6 +266,7 @@ void long_scripts_take_workspace(struct router *router,
     workspace->long_script =
         long_script_new(router, &WORKSPACE, payload, node_keyspace(router->ctx, keyspace)->id);
     workspace->long_script->workspace = workspace;
+    workspace->long_script->claim = workspace->claim;
 }
 
 bool long_scripts_collect(struct workspace *workspace, enum run_result *out_result)

@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "base/mark.h"
+#include "base/min_max.h"
 #include "base/os/fiber.h"
 #include "base/os/heap.h"
 #include "base/os/pages.h"
@@ -36,7 +37,16 @@ static uint64_t steps_in(const struct router *router, uint64_t ms)
 
 static size_t small_memory(const struct router *router)
 {
-    return script_limits_of(router->ctx).memory / MEMORY_SHARE;
+    return min_u64(script_limits_of(router->ctx).memory / MEMORY_SHARE,
+                   ledger_room(router->ctx->ledger, 0));
+}
+
+/* A script cannot free its memory to wait for more, so it claims the whole limit at once. */
+static size_t large_memory(const struct router *router, ledger_claim_id claim)
+{
+    const struct node_context *ctx = router->ctx;
+    return ledger_room(ctx->ledger, claim) >= ctx->shared.memory.limit ? SIZE_MAX
+                                                                       : ctx->ledger->room;
 }
 
 /* ---- direct runs ---- */
@@ -52,15 +62,16 @@ void long_scripts_remember(struct router *router, const struct request *request)
 }
 
 struct script_slice long_scripts_direct_slice(const struct router *router,
-                                              const struct request *request)
+                                              const struct request *request,
+                                              ledger_claim_id claim)
 {
     const struct long_scripts *scripts = &router->long_scripts;
     const bool is_known_long = scripts->last_name != 0 && list_is_empty(&scripts->all) &&
                                scripts->last_name == name_of(request);
     return (struct script_slice){.until_ms = is_known_long ? 0 : DIRECT_MS,
                                  .until_steps = steps_in(router, DIRECT_MS),
-                                 .memory =
-                                     scripts->large != NULL ? small_memory(router) : SIZE_MAX};
+                                 .memory = scripts->large != NULL ? small_memory(router)
+                                                                  : large_memory(router, claim)};
 }
 
 /* ---- the fiber ---- */
@@ -70,7 +81,7 @@ static bool extend_slice(void *context, size_t memory)
     struct long_script *script = context;
     if (!script->must_stop) {
         Q_MARK(SCRIPT_SUSPENDED);
-        script->wants_memory = memory > 0;
+        script->wanted_memory = memory;
         fiber_yield(script->fiber);
     }
     return !script->must_stop;
@@ -94,6 +105,9 @@ static void resume(struct long_script *script)
     if (!script->has_returned) {
         return;
     }
+    if (script->workspace == NULL) {
+        ledger_release(router->ctx->ledger, script->claim);
+    }
     fiber_free(script->fiber);
     script_return_sandbox(router, script->evaluation.sandbox);
     script->fiber = NULL;
@@ -105,13 +119,26 @@ static void resume(struct long_script *script)
     }
 }
 
+/* False if the script has to wait for the ledger. */
+static bool give_memory(struct long_script *script)
+{
+    struct router *router = script->router;
+    struct node_context *ctx = router->ctx;
+    if (script->wanted_memory > ledger_room(ctx->ledger, 0) &&
+        !ledger_reserve(ctx->ledger, script->claim, ctx->shared.memory.limit, 0)) {
+        return false;
+    }
+    script->wanted_memory = 0;
+    script->slice.memory = large_memory(router, script->claim);
+    router->long_scripts.large = script;
+    return true;
+}
+
 static void run_slice(struct long_script *script, uint64_t ms)
 {
     struct long_scripts *scripts = &script->router->long_scripts;
-    if (script->wants_memory && !script->must_stop) {
-        script->wants_memory = false;
-        script->slice.memory = SIZE_MAX;
-        scripts->large = script;
+    if (script->wanted_memory > 0 && !script->must_stop && !give_memory(script)) {
+        return;
     }
     script->slice.until_ms = script->evaluation.usage.ms + ms;
     script->slice.until_steps = script->evaluation.usage.steps + steps_in(script->router, ms);
@@ -229,6 +256,18 @@ static bool may_start(const struct long_script *script,
     return count < FIBERS_MAX;
 }
 
+/* Keeps the claim of a script that runs, or that waits for nothing else. */
+static bool may_go_on(const struct long_scripts *scripts, const struct long_script *script)
+{
+    struct memory_ledger *ledger = script->router->ctx->ledger;
+    if (script->wanted_memory == 0) {
+        (void)ledger_renew(ledger, script->claim); /* It may need no grant. */
+        return true;
+    }
+    return (scripts->large == NULL || scripts->large == script) &&
+           !ledger_is_waiting(ledger, script->claim);
+}
+
 /* The oldest script that may start, or else the one that has waited longest for a slice. */
 static struct long_script *choose(const struct long_scripts *scripts)
 {
@@ -242,7 +281,7 @@ static struct long_script *choose(const struct long_scripts *scripts)
         }
         Q_CHECK(count < FIBERS_MAX);
         active[count++] = script;
-        if ((!script->wants_memory || scripts->large == NULL) &&
+        if (may_go_on(scripts, script) &&
             (chosen == NULL || script->slice_number < chosen->slice_number)) {
             chosen = script;
         }

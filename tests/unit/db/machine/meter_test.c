@@ -1,4 +1,5 @@
 /* The memory meter: a command under any limit is done whole or not at all, and alike everywhere. */
+#include "db/machine/entry_undo.h"
 #include "db/machine/long_entry.h"
 #include "db/machine/notify.h"
 #include "unit/db/rows.h"
@@ -273,40 +274,73 @@ TEST(flushdb_keeps_the_limit)
     bench_close(&b);
 }
 
-static void count_pause(void *context, bool is_paused)
+static void sync_nothing(void *unused)
 {
-    *(int *)context += is_paused;
+    (void)unused;
 }
 
-static uint64_t hundred_unused(void *context)
+/* Applies the entry with a ledger that is always short. Returns the number of waits. */
+static size_t apply_after_waits(struct bench *b, const struct raft_entry *entry)
 {
-    (void)context;
-    return 100;
+    struct memory_ledger ledger;
+    ledger_open(&ledger, 1, LIMIT_LOW, (struct ledger_host){.sync = sync_nothing});
+    struct command_memory memory = {.limit = LIMIT_HIGH, .ledger = &ledger};
+    const uint64_t before = machine_hash(&b->machine);
+    size_t waits = 0;
+    b->machine.meter.node = &memory;
+    buf_clear(&b->reply);
+    while (machine_try_apply(&b->machine, b->index + 1, entry, &b->reply) == METER_WAITS) {
+        REQUIRE(machine_commit(&b->machine) == Q_OK && machine_hash(&b->machine) == before);
+        REQUIRE(++waits < 20);
+        ledger_tick(&ledger, ledger.tick_at_ms);
+    }
+    b->machine.meter.node = NULL;
+    REQUIRE(machine_commit(&b->machine) == Q_OK);
+    return waits;
 }
 
-TEST(compactions_are_paused_once_for_requests_above_half_the_limit_unless_they_are_refused)
+static bool is_same_after_waits(const struct bench *origin, const char *text, int64_t limit)
 {
-    int pauses = 0;
-    struct command_memory node = {
-        .pause_compactions = count_pause, .unused = hundred_unused, .context = &pauses};
-    meter_borrow(&node, UINT32_MAX);
-    node.limit = 1000;
-    meter_borrow(&node, 500);
-    EXPECT(!meter_try_borrow(&node, 1200, 1099));
-    EXPECT(pauses == 0);
-    meter_borrow(&node, 501);
-    meter_borrow(&node, 900);
-    EXPECT(pauses == 1);
-    node.has_paused = false;
-    EXPECT(meter_try_borrow(&node, 1200, 1100));
-    EXPECT(pauses == 2);
+    struct bench direct;
+    struct bench b;
+    open_limited(&direct, origin, limit);
+    open_limited(&b, origin, limit);
+    struct line line;
+    REQUIRE(line_parse(&direct, text, &line));
+    line.request.follows_version_3 = true;
+    direct.ms += 10000; /* The entry also purges a key. */
+    (void)write_one(&direct, line.request);
+    uint8_t room[512];
+    struct writer w = writer_of(room, sizeof room);
+    request_encode(&line.request, &w);
+    const struct raft_entry entry = {.term = direct.machine.meta.applied_term,
+                                     .hlc = direct.machine.meta.shard_time,
+                                     .kind = RAFT_ENTRY_COMMAND,
+                                     .payload = bytes_of(room, writer_size(&w))};
+    REQUIRE(apply_after_waits(&b, &entry) > 0 || is_refused(&b));
+    const bool is_same = bytes_equal(buf_bytes(&b.reply), buf_bytes(&direct.reply)) &&
+                         machine_hash(&b.machine) == machine_hash(&direct.machine);
+    bench_close(&direct);
+    bench_close(&b);
+    return is_same;
 }
 
-TEST_MAIN(
-    CASE(under_any_limit_a_write_has_its_usual_result_or_leaves_no_trace),
-    CASE(under_any_limit_a_read_has_its_usual_reply_or_is_refused),
-    CASE(replicas_with_other_budgets_and_other_batches_agree),
-    CASE(a_start_deletes_the_pages_of_a_copy_that_a_crash_has_interrupted),
-    CASE(a_suspended_entry_is_invisible_and_ends_as_usual_or_is_cancelled_without_a_write),
-    CASE(flushdb_keeps_the_limit),
-    CASE(compactions_are_paused_once_for_requests_above_half_the_limit_unless_they_are_refused))
+TEST(an_entry_that_waits_for_memory_leaves_no_trace_and_then_has_its_usual_result)
+{
+    struct bench origin;
+    open_filled(&origin);
+    (void)line_run(&origin, "SET brief v PX 5000");
+    for (size_t i = 0; i < sizeof LINES / sizeof *LINES; i++) {
+        EXPECT(is_same_after_waits(&origin, LINES[i], 30000));
+        EXPECT(is_same_after_waits(&origin, LINES[i], 300000));
+    }
+    bench_close(&origin);
+}
+
+TEST_MAIN(CASE(under_any_limit_a_write_has_its_usual_result_or_leaves_no_trace),
+          CASE(under_any_limit_a_read_has_its_usual_reply_or_is_refused),
+          CASE(replicas_with_other_budgets_and_other_batches_agree),
+          CASE(a_start_deletes_the_pages_of_a_copy_that_a_crash_has_interrupted),
+          CASE(a_suspended_entry_is_invisible_and_ends_as_usual_or_is_cancelled_without_a_write),
+          CASE(flushdb_keeps_the_limit),
+          CASE(an_entry_that_waits_for_memory_leaves_no_trace_and_then_has_its_usual_result))

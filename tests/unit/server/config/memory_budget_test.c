@@ -123,12 +123,13 @@ TEST(the_parts_leave_room_in_every_budget_and_a_cgroup_raises_no_default)
     }
 }
 
-TEST(an_ample_limit_or_memory_0_changes_nothing)
+TEST(an_ample_limit_only_bounds_commands_and_memory_0_changes_nothing)
 {
     const uint64_t limits[] = {CGROUP_NO_LIMIT, MEMORY_AMPLE, MIB};
     for (size_t i = 0; i < 3; i++) {
         REQUIRE(plan(limits[i], i < 2 ? NOTHING : (const char *[]){"memory", "0", NULL}));
-        EXPECT(budget.size == 0 && budget.log == 0 && budget.block_cache == 48 * MIB);
+        EXPECT(budget.command == (i == 1 ? 3060 * MIB : 0));
+        EXPECT(budget.trim_size == 0 && budget.log == 0 && budget.block_cache == 48 * MIB);
         EXPECT(strcmp(options_origin(&options, "table-memory"), "default") == 0);
         options_deinit(&options);
     }
@@ -161,6 +162,6 @@ TEST_MAIN(CASE(version_2_has_the_lowest_limit_of_a_group_and_its_ancestors),
           CASE(a_container_that_sees_only_its_subtree_knows_the_limits_above_it),
           CASE(missing_or_malformed_files_are_no_limit),
           CASE(the_parts_leave_room_in_every_budget_and_a_cgroup_raises_no_default),
-          CASE(an_ample_limit_or_memory_0_changes_nothing),
+          CASE(an_ample_limit_only_bounds_commands_and_memory_0_changes_nothing),
           CASE(the_setting_wins_over_the_cgroup_and_a_part_over_the_setting),
           CASE(processes_and_cells_share_a_limit_and_each_needs_its_minimum))

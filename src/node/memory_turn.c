@@ -1,0 +1,38 @@
+#include "node/memory_turn.h"
+
+#include "node/background/bulk_scan.h"
+#include "node/context/context.h"
+#include "node/control/lifecycle/lifecycle.h"
+#include "node/node.h"
+#include "node/raft/busy.h"
+#include "node/raft/memory_limits.h"
+#include "node/router/fetching.h"
+#include "node/router/requests.h"
+
+/* After a wait of this length, requests are given more time. */
+#define BUSY_MS 100
+
+void node_memory_turn(struct node *node)
+{
+    struct node_context *ctx = node->ctx;
+    struct memory_ledger *ledger = ctx->ledger;
+    if (ledger->capacity == 0 || ctx->now_ms < ledger->tick_at_ms || ctx->failure != Q_OK) {
+        return;
+    }
+    compaction_follow_ledger(node->control);
+    ledger->accounts[LEDGER_BULK].used = bulk_scans_memory(ctx->scans);
+    ledger->accounts[LEDGER_LOG].used = ctx->log_memory;
+    ledger->accounts[LEDGER_REQUESTS].used =
+        requests_load(node->router).bytes + (wal_appended(ctx->wal) - wal_durable(ctx->wal));
+    ledger->accounts[LEDGER_HISTORIES].used = memory_of_histories(node->groups);
+    ledger_tick(ledger, ctx->now_ms);
+    if (ledger->claim_count == 0) {
+        ctx->claims_from_ms = 0;
+    } else if (ctx->claims_from_ms == 0) {
+        ctx->claims_from_ms = ctx->now_ms;
+    } else if (ctx->now_ms >= ctx->claims_from_ms + BUSY_MS) {
+        busy_announce(node->groups);
+    }
+    fetching_poll_memory(node->router);
+    scatter_poll_memory(node->router);
+}
