@@ -6,7 +6,6 @@
 tests/dialects/image_test.py runs the same sweep under a cgroup's limit.
 """
 import json
-import pathlib
 import re
 import resource
 import select
@@ -15,27 +14,13 @@ import time
 import released
 from harness import (LONG, QUORATE, Error, Resp, Serve, case, contains, encode, equal, expect,
                      http_get, main, note, run, settled, wait_until)
-from memory_sweep import BUDGET, CALL, COUNTERS, MIB, OPTIONS, VALUE, Sweep, commands_without_recipe
+from memory_sweep import (BUDGET, CALL, COUNTERS, MIB, OPTIONS, VALUE, Sweep,
+                          commands_without_recipe, expect_within, memory_of, peak)
 
 PATIENT = ("--request-timeout-ms", "100000")
 # Nothing is flushed, so a start applies every entry again.
 ROOMY = {"memory": "0", "log_keep_bytes": "4G", "table_memory": "1G"}
 ELEMENT = b"e" * (MIB // 32)
-
-
-def memory_of(nodes, node):
-    status = pathlib.Path(f"/proc/{nodes.processes[node].pid}/status").read_text()
-    return {name: int(kib) << 10 for name, kib in re.findall(r"(\w+):\s*(\d+) kB", status)}
-
-
-def peak(nodes, node):
-    """Resident memory without the program's files, which the kernel can drop."""
-    sizes = memory_of(nodes, node)
-    return sizes["VmHWM"] - sizes["RssFile"]
-
-
-def expect_within(nodes, node, what, budget=BUDGET):
-    expect(peak(nodes, node) <= budget, lambda: f"{what}: {peak(nodes, node) >> 20} MiB")
 
 
 def start(nodes, node, **settings):

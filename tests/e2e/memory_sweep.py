@@ -1,4 +1,4 @@
-"""Runs every command of the command table on inputs twice the size of the smallest memory budget.
+"""Runs every command of the command table on inputs twice the size of a memory budget.
 
 A line of RECIPES is a command. `@list` and its like are the inputs, `@any` is each collection in
 turn, and `@to` is a key that does not exist. `@strings` is the names of all large strings, `@item`
@@ -6,6 +6,7 @@ an element of the collections, and `@value` a value of the largest size. `WORD*N
 or words with commas between them, and a `%` in them counts. A line with `!` destroys its input.
 """
 import hashlib
+import pathlib
 import re
 
 from harness import ROOT, Error, Resp, encode, equal, expect, wait_until
@@ -114,6 +115,21 @@ q.restore @to SET @value*4; !flushdb
 EXPECTED = re.compile("TOOBIG|script-memory|not allowed|inside MULTI|evicted|leaderless|sibling")
 
 
+def memory_of(nodes, node):
+    status = pathlib.Path(f"/proc/{nodes.processes[node].pid}/status").read_text()
+    return {name: int(kib) << 10 for name, kib in re.findall(r"(\w+):\s*(\d+) kB", status)}
+
+
+def peak(nodes, node):
+    """Resident memory without the program's files, which the kernel can drop."""
+    sizes = memory_of(nodes, node)
+    return sizes["VmHWM"] - sizes["RssFile"]
+
+
+def expect_within(nodes, node, what, budget=BUDGET):
+    expect(peak(nodes, node) <= budget, lambda: f"{what}: {peak(nodes, node) >> 20} MiB")
+
+
 def recipes():
     return [line.strip() for line in re.split("[;\n]", RECIPES) if line.strip()]
 
@@ -131,11 +147,11 @@ def commands_without_recipe():
 class Sweep:
     """The collections of the types in `large` have twice the budget; the others are small."""
 
-    def __init__(self, port, large=tuple(COUNTERS), element_size=32000):
+    def __init__(self, port, large=tuple(COUNTERS), element_size=32000, budget=BUDGET):
         self.port = port
         self.client = Resp(port, 300)
         self.element_size = element_size
-        self.counts = {kind: 2 * BUDGET // element_size + 1 if kind in large else 20
+        self.counts = {kind: 2 * budget // element_size + 1 if kind in large else 20
                        for kind in COUNTERS}
         self.dump = b""
 
@@ -229,12 +245,14 @@ class Sweep:
         self.client = Resp(self.port, 300)
         self.must(["SET", "{a}probe", 1], ["SET", "{b}probe", 1])
 
-    def run(self, restart, after_each=lambda what: None, is_short=False):
-        """Calls `after_each` with a description of each command, and `restart` after each recipe
-        that was refused in some way; if `is_short`, only after COPY. Returns the number refused."""
+    def run(self, restart, after_each=lambda what: None, is_short=False, only=None):
+        """Calls `after_each` with a description of each command, and `restart`, if any, after each
+        recipe that was refused in some way; if `is_short`, only after COPY. `only` replaces the
+        recipes. Returns the number refused."""
         self.prepare()
         refused = 0
-        for number, recipe in enumerate(sorted(recipes(), key=lambda line: line.startswith("!"))):
+        lines = sorted(only or recipes(), key=lambda line: line.startswith("!"))
+        for number, recipe in enumerate(lines):
             takes_all = not is_short or recipe in ALWAYS_ALL_WAYS
             if is_short and recipe.startswith("!"):
                 self.counts = dict.fromkeys(COUNTERS, 20)  # What is destroyed comes back small.
@@ -244,7 +262,7 @@ class Sweep:
                 for way in WAYS if takes_all else [WAYS[number % len(WAYS)]]:
                     refused += self.run_one(line, way)
                     after_each(f"{line}, {way}")
-                if line == "copy @list @to" or (refused > before and not is_short):
+                if restart and (line == "copy @list @to" or (refused > before and not is_short)):
                     self.start_again(restart)
                     after_each(f"the start after {line}")
         return refused
