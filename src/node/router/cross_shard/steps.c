@@ -16,6 +16,8 @@
 #define MEMORY_WAIT_MS_MAX 20000
 /* The longest time for which its grant holds a compaction back. */
 #define HOLD_COMPACTION_MS 500
+/* While the caches are small, renewals wait for flushes, and an abort would lose all its rows. */
+#define LARGE_PATIENCE_FACTOR 8
 
 static uint64_t now_ms_of(const struct coordination *transaction)
 {
@@ -336,6 +338,11 @@ static bool reserve_memory(struct coordination *transaction)
     struct memory_ledger *ledger = workspace->memory->ledger;
     const uint64_t rows = workspace_bytes(workspace);
     const uint64_t bytes = rows > ledger_room(ledger, 0) ? workspace->memory->limit : 0;
+    const uint32_t patience_ms =
+        LARGE_PATIENCE_FACTOR * transaction->coordinator->host->patience_ms;
+    if (rows > workspace->memory->limit / 4 && transaction->head.patience_ms < patience_ms) {
+        transaction->head.patience_ms = patience_ms;
+    }
     if (yields_to_compaction(transaction, ledger) ||
         (transaction->awaits_memory && ledger_is_waiting(ledger, workspace->claim)) ||
         !ledger_reserve(ledger, workspace->claim, bytes, rows)) {
