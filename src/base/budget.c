@@ -49,6 +49,7 @@ static struct budget_holder *choose(const struct budget *budget, bool only_stall
     struct budget_holder *most = NULL;
     struct list *link = budget->holders.next;
     for (size_t i = 0; i < BUDGET_CHOICE && link != &budget->holders; i++) {
+        Q_CHECK(link != NULL);
         struct budget_holder *holder = LIST_ITEM(link, struct budget_holder, link);
         if ((most == NULL || holder->size > most->size) &&
             (only_stalled ? holder->is_stalled(holder) : holder != budget->large)) {

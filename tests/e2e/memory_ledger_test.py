@@ -66,6 +66,7 @@ def under_pressure(mib, large, **choice):
              f"{metric(nodes, 'quorate_memory_waits_total'):.0f} waits; {pressure.writes} writes "
              f"and {pressure.pings} PINGs beside, the longest {pressure.longest_ping_s:.2f} s")
         expect(pressure.writes > 0 and pressure.pings > 0, "the other clients were not served")
+        expect(pressure.closed_writers <= 1 + pressure.writes // 100, "writers were closed")
 
 
 @case("commands near the limit are served within 128M under pressure")

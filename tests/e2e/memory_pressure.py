@@ -25,19 +25,25 @@ class Pressure:
         self.key_count = 100
         self.ended = threading.Event()
         self.failures = []
-        self.writes = self.pings = 0
+        self.writes = self.pings = self.closed_writers = 0
         self.longest_ping_s = 0.0
         self.stalled = []
         steps = [self.write] * WRITERS + [self.read, self.stall, self.ping]
         self.threads = [threading.Thread(target=self.repeat, args=[step]) for step in steps]
 
     def repeat(self, step):
-        try:
-            with Resp(self.port, 300) as client:
-                while not self.ended.wait(self.pause_s):
-                    step(client)
-        except Exception as error:  # `check` reports it in the test's thread.
-            self.failures.append(f"{step.__name__}: {error!r}")
+        """The node closes a writer if the requests that are arriving exceed client-memory-max."""
+        while not self.ended.is_set():
+            try:
+                with Resp(self.port, 300) as client:
+                    while not self.ended.wait(self.pause_s):
+                        step(client)
+            except Exception as error:  # `check` reports it in the test's thread.
+                is_closed = isinstance(error, (ConnectionResetError, BrokenPipeError, EOFError))
+                if not is_closed or step != self.write:
+                    self.failures.append(f"{step.__name__}: {error!r}")
+                    return
+                self.closed_writers += 1
 
     def key(self):
         return f"{{b}}load{random.randrange(self.key_count)}"
