@@ -48,7 +48,7 @@ static bool may_wipe(const struct testbed *bed, node_id place)
         return false;
     }
     if (bed->driver->needs_majority) {
-        return round->wiped == 0 && round->removed == 0;
+        return round->wiped == 0 && round->removed == 0 && !bed->has_sole_replicas;
     }
     for (node_id other = 1; other <= TESTBED_HOSTS; other++) {
         const uint32_t list = bed->hosts[other].listed | host_bit(other);

@@ -79,8 +79,9 @@ struct testbed {
     uint32_t layout;        /* The shards of `sharded` or `replicas`, or K of `partitioned`. */
     uint32_t members;       /* The hosts in the cluster when it last converged. */
     uint64_t first_cluster_id;
-    bool has_gone_alone; /* Only that gives the cluster another id. */
-    uint32_t undecided;  /* Hosts whose addition or removal has had no definite answer. */
+    bool has_sole_replicas; /* Native removal waits for them, so no disk may be wiped. */
+    bool has_gone_alone;    /* Only that gives the cluster another id. */
+    uint32_t undecided;     /* Hosts whose addition or removal has had no definite answer. */
     struct testbed_host hosts[TESTBED_HOSTS + 1];
     struct testbed_round round;
     struct write_order order;

@@ -17,12 +17,15 @@ enum key_class { KEY_RAFT, KEY_CAUSAL, KEY_QUORUM, KEY_CLASSES };
 static void draw_layout(struct testbed *bed)
 {
     bed->founder_count = (uint32_t)prng_between(&bed->prng, 3, 5);
+    /* In these runs a removed node soon counts as dead and loses its replicas, but stays a member
+     * until it returns. */
+    bed->has_sole_replicas = bed->founder_count > 3 && bed->ward.options.seed % 2 == 0;
 }
 
 static void configure(const struct testbed *bed, node_id place, struct node_options *options)
 {
-    (void)bed;
     (void)place;
+    options->dead_after_ms = bed->has_sole_replicas ? 1500 : options->dead_after_ms;
     options->linger_ms = 3;
 }
 
@@ -40,6 +43,13 @@ static void start(struct testbed *bed)
                                         "\",\"engine\":\"leaderless\",\"shards\":2}"};
     hosts_found(bed);
     admin_finish(bed, &create);
+    if (bed->has_sole_replicas) {
+        create.method = "POST";
+        (void)snprintf(create.body, sizeof create.body,
+                       "{\"name\":\"sole\",\"engine\":\"leaderless\",\"rf\":1,\"shards\":%u}",
+                       bed->founder_count);
+        admin_finish(bed, &create);
+    }
 }
 
 static enum order_session draw_session(struct testbed *bed, uint32_t key)
@@ -142,7 +152,10 @@ static void draw_command(struct testbed *bed,
                          const struct cluster_map *map,
                          struct admin_call *out_call)
 {
-    const uint64_t choice = prng_below(&bed->prng, 4);
+    const uint32_t faulty = bed->has_sole_replicas && bed->round.removed == 0
+                                ? bed->round.faulty & bed->members & hosts_in_map(map)
+                                : 0;
+    const uint64_t choice = faulty != 0 ? 3 : prng_below(&bed->prng, 4);
     if (choice < 2) {
         out_call->method = "PATCH";
         (void)snprintf(out_call->path, sizeof out_call->path, "/v1/cluster/keyspaces/%s",
@@ -152,8 +165,9 @@ static void draw_command(struct testbed *bed,
         return;
     }
     char peer[NODE_ADDRESS_SIZE_MAX];
-    const node_id named =
-        choice == 2 ? hosts_pick_spare(bed, map, false) : admin_pick_leaver(bed, map);
+    const node_id named = choice == 2   ? hosts_pick_spare(bed, map, false)
+                          : faulty != 0 ? testbed_pick(bed, faulty)
+                                        : admin_pick_leaver(bed, map);
     if (named == NODE_NONE) {
         return;
     }
