@@ -17,6 +17,8 @@
 #define CROWD_MS_MAX  115000
 /* While handshakes are queued, one that the node has answered keeps its place for this long. */
 #define ANSWER_MS 1000
+/* The handshakes that are examined for one newcomer. Each may cost a system call. */
+#define EVICTION_TRIES_MAX 256
 
 static void note_failure(struct connection *connection, const char *reason)
 {
@@ -62,7 +64,8 @@ static void stop_clock(struct connection *connection)
 static bool is_overdue(struct connection *connection, uint64_t now_ms)
 {
     note_crowd(connection);
-    return now_ms >= connection->handshake_by_ms + connection->crowd_ms;
+    const uint64_t extra_ms = handshake_is_trickling(connection) ? 0 : connection->crowd_ms;
+    return now_ms >= connection->handshake_by_ms + extra_ms;
 }
 
 void connection_tls_begin(struct connection *connection)
@@ -183,26 +186,31 @@ bool connection_tls_check(struct connection *connection, uint64_t now_ms)
     return true;
 }
 
-/* Whether the handshake waits for its client, and not for this node. */
+/* Whether the handshake waits for its client, and not for this node. A client could always have
+ * one more byte under way, so the input of a trickling one does not count. */
 static bool is_stalled(const struct connection *connection, uint64_t now_ms)
 {
-    const bool is_just_answered = connection->step.has_begun &&
+    const bool is_just_answered = connection->step.count > 0 &&
                                   now_ms < connection->heard_ms + ANSWER_MS &&
                                   !list_is_empty(&connection->listener->steps.fresh);
-    return !is_just_answered && !connection_has_unread_input(connection);
+    return handshake_is_trickling(connection) ||
+           (!is_just_answered && !connection_has_unread_input(connection));
 }
 
 bool connection_tls_evict(struct listener *listener)
 {
     const uint64_t now_ms = clock_monotonic_ms();
     struct list *all = &listener->handshakes;
-    for (struct list *link = all->next; link != all; link = link->next) {
+    for (size_t i = 0; i < min_u64(listener->handshake_count, EVICTION_TRIES_MAX); i++) {
+        struct list *link = all->next;
         struct connection *connection = LIST_ITEM(link, struct connection, handshake_link);
         if (is_stalled(connection, now_ms)) {
             note_failure(connection, "its handshake was not done when its place was needed");
             connection_close(connection);
             return true;
         }
+        list_remove(link);
+        list_append(all, link);
     }
     return false;
 }

@@ -7,6 +7,8 @@
 /* Within these bounds a slice is as long as the rest of its turn, so neither side starves. */
 #define SLICE_US_MIN 1000
 #define SLICE_US_MAX 20000
+/* Enough for one step for each TCP segment of a long certificate chain. */
+#define USUAL_STEPS_MAX 16
 
 static struct connection *first_waiting(struct handshake_queue *queue)
 {
@@ -18,11 +20,11 @@ static void run_step(struct connection *connection)
 {
     struct handshake_step *step = &connection->step;
     list_remove(&step->link);
-    if (!step->has_begun && connection_has_ended(connection)) {
+    if (step->count == 0 && connection_has_ended(connection)) {
         connection_close(connection); /* The client has given up. */
         return;
     }
-    step->has_begun = true;
+    step->count++;
     connection->heard_ms = clock_monotonic_ms();
     connection->moved_ms = connection->heard_ms;
     connection->handshake_by_ms += connection->heard_ms - step->queued_ms;
@@ -64,7 +66,7 @@ void handshake_queue_add(struct connection *connection, struct bytes input)
     connection_stop_reading(connection);
     buf_append(&step->input, input);
     step->queued_ms = clock_monotonic_ms();
-    list_append(step->has_begun ? &queue->begun : &queue->fresh, &step->link);
+    list_append(step->count > 0 ? &queue->begun : &queue->fresh, &step->link);
     loop_mark(connection->listener->loop, LOOP_LAST, &queue->work);
 }
 
@@ -79,4 +81,9 @@ void handshake_queue_remove(struct connection *connection)
 bool handshake_is_queued(const struct connection *connection)
 {
     return buf_size(&connection->step.input) > 0;
+}
+
+bool handshake_is_trickling(const struct connection *connection)
+{
+    return connection->step.count > USUAL_STEPS_MAX;
 }

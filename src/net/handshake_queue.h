@@ -25,7 +25,7 @@ struct handshake_step {
     struct list link;
     struct buf input; /* Owned ciphertext; empty unless it is queued. */
     uint64_t queued_ms;
-    bool has_begun;
+    uint32_t count; /* Of the steps that have run. */
 };
 
 void handshake_queue_init(struct handshake_queue *queue);
@@ -35,5 +35,7 @@ void handshake_queue_add(struct connection *connection, struct bytes input);
 /* Does nothing if it is not queued. */
 void handshake_queue_remove(struct connection *connection);
 bool handshake_is_queued(const struct connection *connection);
+/* Whether its client has split the handshake into more pieces than any network would. */
+bool handshake_is_trickling(const struct connection *connection);
 
 #endif

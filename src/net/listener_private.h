@@ -22,7 +22,7 @@ struct listener {
     struct connection_pool overflow;
     struct listener_stats stats;
     struct handshake_queue steps;
-    struct list handshakes; /* Connections whose TLS handshake is due, the oldest first. */
+    struct list handshakes; /* Open TLS handshakes, in the order of their eviction. */
     size_t handshake_count;
     uint8_t *ciphertext;       /* Owned; read_size bytes. Every TLS connection reads into it. */
     size_t revalidations_left; /* In this sweep. */
@@ -119,7 +119,7 @@ void connection_tls_input(struct connection *connection, struct bytes input);
 void connection_tls_feed(struct connection *connection, struct bytes input);
 /* False: it has to go, for the time of its handshake or after a change of the CAs. */
 bool connection_tls_check(struct connection *connection, uint64_t now_ms);
-/* Closes the connection with the oldest stalled handshake. False: there is none. */
+/* Closes an old stalled handshake, and moves those before it to the end. False: none was found. */
 bool connection_tls_evict(struct listener *listener);
 
 /* Its client has to log in, and has not. */

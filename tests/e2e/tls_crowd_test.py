@@ -130,6 +130,36 @@ def full_port():
             equal(client.complete(client.tls.read), b"+PONG\r\n")
 
 
+@case("at a full port, handshakes that arrive byte by byte give way to a newcomer")
+def trickling_crowd():
+    authority = Authority()
+    settings = context(authority.ca)
+    with TlsServe(1, settings, [*authority.flags("node"), "--clients-max", 5]) as node:
+        node.start_all()
+        with TlsResp(node.resp(1), settings) as connected:
+            crowd = [Handshake(node.resp(1), settings) for _ in range(4)]
+
+            def send_bytes():
+                for client in crowd:
+                    with contextlib.suppress(OSError):  # Under load its time may have run out.
+                        client.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+                        client.socket.sendall(client.outgoing.read(1))
+
+            for _ in range(80):
+                send_bytes()
+                equal(connected.ok("PING"), "PONG")
+            node.processes[1].send_signal(signal.SIGSTOP)
+            try:
+                send_bytes()
+                newcomer = Handshake(node.resp(1), settings)
+                newcomer.send()
+            finally:
+                node.processes[1].send_signal(signal.SIGCONT)
+            newcomer.prepare_ping()
+            newcomer.send()
+            equal(newcomer.complete(newcomer.tls.read), b"+PONG\r\n")
+
+
 @case("5,000 clients of one process connect at once, retry, and all log in", long_only=True)
 def whole_crowd():
     count, authority, failures = 5000, Authority(), []
