@@ -22,8 +22,7 @@ struct sent_page {
 };
 
 struct transfer_sender {
-    struct page_reader
-        reader; /* First, so that a struct page_reader is a struct transfer_sender. */
+    struct page_reader reader; /* First, for sender_of. */
     uint32_t number;
     uint64_t request;  /* Of the receiver's last question. */
     bool is_resumable; /* Before cluster version 4, a question gets one page without new writes. */
