@@ -1,4 +1,6 @@
 /* Applies committed entries to a replica's state machine, in batches of bounded time and size. */
+#include "node/raft/applying.h"
+
 #include "base/mark.h"
 #include "base/min_max.h"
 #include "db/machine/entry_undo.h"
@@ -265,10 +267,12 @@ static bool apply_entries(struct replica *replica, raft_index first, raft_index 
     return true;
 }
 
-bool replica_read_before(struct replica *replica,
-                         const struct raft_entry *entry,
-                         const struct request *read,
-                         struct buf *reply)
+/* With a `claim` of 0 the read cannot wait, and the shard's claim stays as it is. */
+static bool read_before(struct replica *replica,
+                        ledger_claim_id claim,
+                        const struct raft_entry *entry,
+                        const struct request *read,
+                        struct buf *reply)
 {
     struct machine *machine = &replica->machine;
     const int err = machine->overlay.operation_count > 0 ? machine_commit(machine) : Q_OK;
@@ -276,12 +280,30 @@ bool replica_read_before(struct replica *replica,
         node_fail_storage(replica->ctx, err, "writing applied entries to db/ failed");
         return false;
     }
-    machine->meter.claim = claim_for(replica);
+    machine->meter.claim = claim;
     const int read_err = machine_read_before(machine, entry, read, reply);
     machine->meter.claim = 0;
-    settle_claim(replica, read_err);
+    if (claim != 0) {
+        settle_claim(replica, read_err);
+    }
     node_judge_read(replica->ctx, read_err);
     return read_err != METER_WAITS;
+}
+
+bool replica_read_before(struct replica *replica,
+                         const struct raft_entry *entry,
+                         const struct request *read,
+                         struct buf *reply)
+{
+    return read_before(replica, claim_for(replica), entry, read, reply);
+}
+
+bool replica_capture_before(struct replica *replica,
+                            const struct raft_entry *entry,
+                            const struct request *read,
+                            struct buf *reply)
+{
+    return read_before(replica, 0, entry, read, reply);
 }
 
 void replica_apply(struct replica *replica, raft_index first, raft_index last)

@@ -11,6 +11,7 @@
 #include "db/types/stream_wait.h"
 #include "node/context/context.h"
 #include "node/links/upgrade.h"
+#include "node/raft/applying.h"
 #include "node/raft/groups.h"
 #include "node/router/private.h"
 
@@ -268,7 +269,7 @@ void stream_history_capture(struct replica *replica,
                             const struct request *read,
                             struct buf *reply)
 {
-    if (!replica_read_before(replica, next, read, reply) ||
+    if (!replica_capture_before(replica, next, read, reply) ||
         reply_outcome_of(buf_bytes(reply)) != REPLY_OUTCOME_ELSEWHERE) {
         return;
     }

@@ -241,6 +241,28 @@ TEST(a_reader_gets_the_first_entry_although_later_ones_have_replaced_it)
     }
 }
 
+static void sync_nothing(void *unused)
+{
+    (void)unused;
+}
+
+TEST(a_reader_gets_a_deleted_entry_although_large_reads_wait_for_memory)
+{
+    const node_id leader = open_one_shard(&world, 3);
+    const struct answer *reader = block(leader % 3 + 1, "XREAD BLOCK 0 STREAMS s 0");
+    struct memory_ledger *ledger = world.places[leader].node->ctx->ledger;
+    struct command_memory memory = {.limit = 1 << 20, .ledger = ledger};
+    ledger_open(ledger, 1, 4, (struct ledger_host){.sync = sync_nothing});
+    shard_at(&world, leader)->machine.meter.node = &memory;
+    struct caller writer = {.world = &world, .node = leader};
+    (void)caller_send(&writer, "XADD s 1 f v");
+    (void)caller_send(&writer, "DEL s");
+    EXPECT(says(caller_send(&writer, "XADD s 2 f w"), "2-0") && ledger->waits_total > 0);
+    EXPECT(says(reader, "s 1-0 f v"));
+    caller_close(&writer);
+    close_all();
+}
+
 TEST(a_reader_gets_all_its_streams_if_only_older_entries_were_trimmed)
 {
     const node_id leader = open_one_shard(&world, 3);
@@ -430,6 +452,7 @@ TEST_MAIN(CASE(waiters_on_any_node_are_served_in_order_of_arrival),
           CASE(a_reader_gets_no_entry_that_was_kept_for_an_earlier_process_of_its_node),
           CASE(a_memory_budget_limits_the_entries_that_are_kept_for_moving_readers),
           CASE(a_reader_gets_the_first_entry_although_later_ones_have_replaced_it),
+          CASE(a_reader_gets_a_deleted_entry_although_large_reads_wait_for_memory),
           CASE(a_reader_gets_all_its_streams_if_only_older_entries_were_trimmed),
           CASE(an_error_that_ends_a_wait_halts_a_strict_pipeline),
           CASE(waiters_follow_their_keys_through_reshards),
