@@ -134,9 +134,17 @@ void memory_host_turn(struct server *server)
     }
 }
 
+static void sync_nothing(void *context)
+{
+    (void)context;
+}
+
 void memory_host_stop(struct server *server)
 {
-    (void)compaction_gate_update(rocks_compaction_gate(server->rocks), COMPACTION_UNLIMITED);
+    server->memory.ledger.host.sync = sync_nothing; /* Requests that end may still take memory. */
+    if (server->table != NULL) {
+        (void)compaction_gate_update(rocks_compaction_gate(server->rocks), COMPACTION_UNLIMITED);
+    }
 }
 
 void memory_host_print(const struct server *server, struct buf *out)

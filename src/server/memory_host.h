@@ -22,7 +22,7 @@ struct memory_host {
 void memory_host_init(struct server *server);
 /* After the node's turn. May close connections. */
 void memory_host_turn(struct server *server);
-/* When the node has stopped: nothing holds compactions back any more. */
+/* Stops holding compactions back. Call it before freeing the node, which may wait for one. */
 void memory_host_stop(struct server *server);
 void memory_host_print(const struct server *server, struct buf *out);
 

@@ -388,6 +388,7 @@ int server_start_node(struct server *server, char *error, size_t error_size)
 
 void server_stop_node(struct server *server)
 {
+    memory_host_stop(server);
     fetch_threads_close(server->fetch_threads);
     server->fetch_threads = NULL;
     log_reader_stop(&server->log_reader);
@@ -395,7 +396,6 @@ void server_stop_node(struct server *server)
     node_free(server->node);
     server->node = NULL;
     if (server->table != NULL) {
-        memory_host_stop(server);
         if (server->table->ops->flush(server->table, true) != Q_OK) {
             log_event(LOG_WARN, "flush_failed", "reason=\"%s\"",
                       "the log will be replayed at the next start");
