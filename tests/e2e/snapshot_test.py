@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # takes: 20 s
 # time limit: 1200 s
-"""Snapshots between real nodes: sent once, ingested, and exchanged with release 0.3.0."""
+"""Snapshots between real nodes: sent once, ingested, and exchanged with earlier releases."""
 import contextlib
 import os
 import random
@@ -165,6 +165,37 @@ def mixed():
         expect_local(cluster, 1, values)
         expect(not staged.exists())
         note(f"installed at the start: {'snapshot_recovering' in process.stderr()}")
+
+
+def kill_at(process, path):
+    """Polls faster than wait_until, because the file exists only for a moment."""
+    deadline = time.monotonic() + LIMIT_S
+    while not path.exists() and "snapshot_installed group=1" not in process.stderr():
+        expect(time.monotonic() < deadline, f"{path.name} does not appear")
+        time.sleep(0.001)
+    process.stop(signal.SIGKILL)
+
+
+@case("0.4.0 and this release start on each other's unfinished transfers and installations")
+def upgrade_and_rollback():
+    with released.Mixed(3, OPTIONS) as cluster:
+        cluster.release = "0.4.0"
+        for node in (1, 2, 3):
+            cluster.start_released(node)
+        cluster.wait_ready()
+        staged = cluster.data_directory(3) / "snapshots"
+        programs = cluster.start_released, cluster.start
+        for name in ("progress", "ingest"):
+            for first, second in (programs, programs[::-1]):
+                cluster.processes[3].stop()
+                values = fill(cluster.resp(1), 12)
+                time.sleep(0.5)  # The log is cut ten times a second.
+                kill_at(first(3), staged / name)
+                note(f"{second.__name__} finds {sorted(os.listdir(staged))}")
+                process = second(3)
+                expect_local(cluster, 3, values)
+                wait_until(lambda: not os.listdir(staged), LIMIT_S, "nothing stays staged")
+                expect("level=error" not in process.stderr(), process.stderr())
 
 
 @case("/livez answers while a start waits for the disk, also for a further cell")
