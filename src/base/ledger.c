@@ -22,11 +22,6 @@
 /* The longest wait of a compaction for the replies and rows that a large command has left. */
 #define COMPACTION_DELAY_MS 1000
 
-static uint64_t minus(uint64_t a, uint64_t b)
-{
-    return a > b ? a - b : 0;
-}
-
 /* ---- claims ---- */
 
 /* Returns `claim_count` for an unknown claim. */
@@ -111,7 +106,7 @@ static void measure(struct memory_ledger *ledger, uint64_t of_commands)
     if (ledger->host.resident != NULL) {
         const uint64_t known = used_from(ledger, 0) - other->used + of_commands;
         other->used =
-            max_u64(minus(ledger->host.resident(ledger->host.context), known), other->max);
+            max_u64(minus_u64(ledger->host.resident(ledger->host.context), known), other->max);
     }
 }
 
@@ -128,16 +123,16 @@ static uint64_t floor_of(const struct memory_ledger *ledger, size_t id)
  * the account `first` on. */
 static void set_limits(struct memory_ledger *ledger, uint64_t for_commands, size_t first)
 {
-    uint64_t left = minus(ledger->capacity - ledger->capacity / SLACK_PART,
-                          used_from(ledger, LEDGER_TABLE + 1) + for_commands);
+    uint64_t left = minus_u64(ledger->capacity - ledger->capacity / SLACK_PART,
+                              used_from(ledger, LEDGER_TABLE + 1) + for_commands);
     for (size_t i = 0; i <= LEDGER_TABLE; i++) {
-        left = minus(left, floor_of(ledger, i));
+        left = minus_u64(left, floor_of(ledger, i));
     }
     for (size_t i = 0; i <= LEDGER_TABLE; i++) {
         struct ledger_account *account = &ledger->accounts[i];
         account->limit =
             i < first ? account->limit : min_u64(account->max, floor_of(ledger, i) + left);
-        left = minus(left, minus(account->used, floor_of(ledger, i)));
+        left = minus_u64(left, minus_u64(account->used, floor_of(ledger, i)));
     }
 }
 
@@ -145,14 +140,14 @@ static void set_terms(struct memory_ledger *ledger, uint64_t held, bool has_wait
 {
     const uint64_t beside = used_from(ledger, 0) - ledger->accounts[LEDGER_COMPACTION].used + held;
     const uint64_t fitting =
-        max_u64(minus(ledger->capacity, beside), floor_of(ledger, LEDGER_COMPACTION));
+        max_u64(minus_u64(ledger->capacity, beside), floor_of(ledger, LEDGER_COMPACTION));
     struct compaction_terms *terms = &ledger->terms;
     terms->growth_max = held > 0 ? fitting : UINT64_MAX;
     if (held > 0) {
         terms->start_max = fitting;
     } else if (ledger->compaction_due_ms != 0) {
         const bool is_due = has_waiter || ledger->tick_at_ms > ledger->compaction_due_ms;
-        terms->start_max = is_due ? UINT64_MAX : minus(fitting, ledger->room);
+        terms->start_max = is_due ? UINT64_MAX : minus_u64(fitting, ledger->room);
     } else {
         /* Compactions go on during the long wait for slow clients. */
         const bool is_next = has_waiter && !ledger->accounts[LEDGER_CLIENTS].is_draining;
@@ -385,5 +380,5 @@ uint64_t ledger_unused(struct memory_ledger *ledger)
         return 0;
     }
     ledger_take(ledger, ledger->capacity);
-    return minus(ledger->capacity, ledger->host.resident(ledger->host.context));
+    return minus_u64(ledger->capacity, ledger->host.resident(ledger->host.context));
 }

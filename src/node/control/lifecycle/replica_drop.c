@@ -4,6 +4,7 @@
 #include "base/os/log.h"
 #include "node/context/context.h"
 #include "node/control/lifecycle/private.h"
+#include "node/control/rebalance/demotion.h"
 #include "node/control/rebalance/placing.h"
 #include "node/control/state.h"
 #include "node/links/peers.h"
@@ -54,13 +55,7 @@ static void ask(struct control *control, const struct replica *replica)
                                          .term = replica->raft.hard.term,
                                          .incarnation = control->ctx->identity.incarnation,
                                          .asked_at_ms = control->ctx->now_ms};
-    struct buf *out = links_send_begin(control->links, replica->raft.leader, PEER_DROP);
-    if (out != NULL) {
-        struct writer w = writer_of(buf_reserve(out, DROP_MESSAGE_SIZE), DROP_MESSAGE_SIZE);
-        drop_message_write(&w, &request);
-        buf_added(out, writer_size(&w));
-        links_send_end(control->links, replica->raft.leader);
-    }
+    demotion_send(control->links, replica->raft.leader, &request);
 }
 
 /* A snapshot that comes before the old rows are compacted would be refused. */

@@ -70,19 +70,24 @@ static bool demote(struct replica *leader, node_id node)
     return true;
 }
 
+void demotion_send(struct links *links, node_id to, const struct drop_message *message)
+{
+    struct buf *out = links_send_begin(links, to, PEER_DROP);
+    if (out != NULL) {
+        struct writer w = writer_of(buf_reserve(out, DROP_MESSAGE_SIZE), DROP_MESSAGE_SIZE);
+        drop_message_write(&w, message);
+        buf_added(out, writer_size(&w));
+        links_send_end(links, to);
+    }
+}
+
 static void grant(struct demotion *demotion, struct links *links, const struct raft *raft)
 {
     struct drop_message answer = demotion->request;
     answer.index = raft->commit_index;
     demotion->repeats = answer.index == demotion->granted_index ? demotion->repeats + 1 : 0;
     demotion->granted_index = answer.index;
-    struct buf *out = links_send_begin(links, demotion->node, PEER_DROP);
-    if (out != NULL) {
-        struct writer w = writer_of(buf_reserve(out, DROP_MESSAGE_SIZE), DROP_MESSAGE_SIZE);
-        drop_message_write(&w, &answer);
-        buf_added(out, writer_size(&w));
-        links_send_end(links, demotion->node);
-    }
+    demotion_send(links, demotion->node, &answer);
     demotion->node = NODE_NONE;
 }
 

@@ -29,5 +29,7 @@ bool demotion_is_pending(const struct demotion *demotion, const struct replica *
 /* Demotes or grants, if the conditions hold. The leader's configuration must be committed and not
  * joint, and its map fresh. True if it has proposed a configuration. */
 bool demotion_step(struct demotion *demotion, struct control *control, struct replica *leader);
+/* Sends a request or a grant. It may be lost, so the replica keeps asking. */
+void demotion_send(struct links *links, node_id to, const struct drop_message *message);
 
 #endif
