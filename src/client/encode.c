@@ -18,14 +18,20 @@ size_t encode_option_width(struct bytes word)
     return bytes_equal_word(word, "WITHMETA") ? 1 : 0;
 }
 
+/* STAMP is an option only after Q.WITH. */
+static size_t prefix_option_width(struct bytes word)
+{
+    return bytes_equal_word(word, "STAMP") ? 2 : encode_option_width(word);
+}
+
 size_t encode_name_position(const struct quorate_bytes *words, size_t count)
 {
     if (!bytes_equal_word(word_at(words, 0), "Q.WITH")) {
         return 0;
     }
     size_t at = 1;
-    while (at < count && encode_option_width(word_at(words, at)) > 0) {
-        at += encode_option_width(word_at(words, at));
+    while (at < count && prefix_option_width(word_at(words, at)) > 0) {
+        at += prefix_option_width(word_at(words, at));
     }
     return at < count ? at : 0; /* The node says what is wrong with it. */
 }
@@ -47,7 +53,7 @@ void encode_prepare(struct encoded_command *command, const struct command_line *
 {
     const size_t first = encode_name_position(line->words, line->count);
     const size_t own_end = line->count - line->padding_count;
-    for (size_t i = 1; i < first; i += encode_option_width(word_at(line->words, i))) {
+    for (size_t i = 1; i < first; i += prefix_option_width(word_at(line->words, i))) {
         command->has_level |= bytes_equal_word(word_at(line->words, i), "LEVEL");
         command->has_id |= bytes_equal_word(word_at(line->words, i), "REQID");
     }

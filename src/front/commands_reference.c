@@ -26,6 +26,8 @@ static const char *const introduction =
     "| `AFTER token` | reads, writes | adds what `Q.TOKEN` returned on another connection |\n"
     "| `WITHMETA` | GET, SET, DEL; leaderless commands on one key | returns value, version, token, "
     "level and age in ms |\n"
+    "| `STAMP stamp` | a plain leaderless SET or DEL, after `Q.WITH` | makes it "
+    "[safe to repeat](dialects.md#writes-during-faults) |\n"
     "\n"
     "An id is `<unix ms>-<1 to 40 of A-Z a-z 0-9 _ ->`. With another operation or other keys of "
     "the\n"

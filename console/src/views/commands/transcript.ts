@@ -16,6 +16,7 @@ const OPTION_WORDS: Record<string, number | undefined> = {
   REQID: 2,
   AFTER: 2,
   WITHMETA: 1,
+  STAMP: 2,
 };
 
 export interface Exchange {
