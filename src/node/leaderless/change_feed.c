@@ -93,8 +93,8 @@ void leaderless_feed_note(struct leaderless_replica *replica,
             add(replica, change);
         }
     }
-    change.version = news->is_merged ? news->version.dot : version_stamp(&news->version);
-    change.op = news->is_merged ? op_of(&cells, change.version) : OP_SET;
+    change.version = version_stamp(&news->version);
+    change.op = news->is_merged ? op_of(&cells, news->version.dot) : OP_SET;
     add(replica, change);
 }
 

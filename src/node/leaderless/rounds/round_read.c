@@ -156,10 +156,13 @@ static struct dot version_of(const struct leaderless_record *record, hlc_time no
 {
     struct dot version = version_stamp(&record->version);
     struct cells cells;
-    if (!record->is_merged || version_is_gone(&record->version, now) ||
-        !cells_read(record->value, &cells) || (cells.seen.count <= 1 && cells.seen.floor == 0) ||
-        cells_show_only(&cells, version, now)) {
+    if (!record->is_merged || !cells_read(record->value, &cells)) {
         return version;
+    }
+    if (version_is_gone(&record->version, now) ||
+        (cells.seen.count <= 1 && cells.seen.floor == 0) || cells_show_only(&cells, version, now)) {
+        const struct version text = cells_text_version(&cells);
+        return dot_compare(text.dot, version) == 0 ? version_stamp(&text) : version;
     }
     version.origin = (origin_id)stored_hash_one(record, now, 1) | UINT32_C(1) << 31;
     return version;
