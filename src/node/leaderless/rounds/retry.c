@@ -9,19 +9,24 @@
 #include "node/leaderless/clock_driver.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/rounds/round_parts.h"
+#include "node/links/peer_health.h"
+#include "node/links/peers.h"
 #include "node/raft/groups.h"
 #include "node/router/request_body.h"
 #include "node/router/requests.h"
 
-/* Between two reads for a write that still waits for its disk. */
-#define CONFIRM_POLL_MS 20
+/* Between two checks on a write in doubt. */
+#define POLL_MS 20
 
 enum phase {
     PHASE_READING,  /* The caller's read. */
     PHASE_FINDING,  /* A read of the key, before a write. */
     PHASE_QUERYING, /* For the write's stamp. */
     PHASE_WRITING,
-    PHASE_CONFIRMING, /* Before cluster version 5: a read spreads the logged write. */
+    /* The next three are for a write in doubt that has no copies. */
+    PHASE_CONFIRMING, /* The writer has logged it, and a read spreads it. */
+    PHASE_LOST,       /* The writer's reply will not come. */
+    PHASE_SURVEYING,  /* The writer has exited, and the other replicas are asked for the key. */
     PHASE_DONE
 };
 
@@ -55,6 +60,11 @@ struct retry_state {
     bool key_existed; /* At the read before the write. */
     enum copy_kind callers_kind;
     struct write_copy copy; /* The stamp, and the kind of a copy that has no other beside it. */
+
+    /* Without copies: the replica that answered the read of the key, and so gets the write. */
+    node_id writer;
+    uint64_t writer_incarnation;
+    struct dot found_version;
 };
 
 static uint64_t now_ms(const struct retry_state *retry)
@@ -223,7 +233,6 @@ static void send_request(struct retry_state *retry, node_id replica)
         token = needs_value(retry) ? token : NULL;
     } else if (retry->phase == PHASE_CONFIRMING) {
         request = read_of_key(retry, OP_GET, retry->level);
-        token = NULL;
     } else if (retry->phase == PHASE_QUERYING) {
         request.level = retry->level == LEVEL_ALL ? LEVEL_QUORUM : retry->level;
         request.args = without_value;
@@ -245,6 +254,11 @@ static void enter(struct retry_state *retry, enum phase phase)
     free_attempts(&retry->answered);
     retry->phase = phase;
     retry->due_ms = now_ms(retry);
+}
+
+static void wait_for(struct retry_state *retry, uint32_t delay_ms)
+{
+    retry->due_ms = min_u64(now_ms(retry) + delay_ms, retry->deadline_ms);
 }
 
 static void keep_reply(struct retry_state *retry, struct attempt *attempt)
@@ -325,9 +339,36 @@ static node_id next_replica(const struct retry_state *retry)
     return leaderless_choose_other_replica(retry->shards, group, &excluded, RETRY_HEDGE_MS);
 }
 
+/* Once the writer's process is gone, asks every running replica for its version of the key. */
+static void survey_after_exit(struct retry_state *retry)
+{
+    const struct links *links = retry->shards->links;
+    const struct peer *writer = links_peer(links, retry->writer);
+    const group_id group = group_of(retry);
+    wait_for(retry, POLL_MS);
+    if (writer == NULL || group == CLUSTER_GROUP_ROOT ||
+        (!peer_is_stopped(writer) && writer->incarnation == retry->writer_incarnation)) {
+        return;
+    }
+    const struct holders holders = leaderless_holders(retry->shards, group);
+    for (size_t i = 0; i < holders.count; i++) {
+        const struct peer *peer = links_peer(links, holders.members[i].node);
+        if (holders.members[i].is_now && (peer == NULL || !peer_is_stopped(peer))) {
+            retry->phase = PHASE_SURVEYING;
+            retry->due_ms = UINT64_MAX;
+            send_attempt(retry, holders.members[i].node, read_of_key(retry, OP_GET, LEVEL_ONE),
+                         NULL);
+        }
+    }
+}
+
 /* The deadline needs no timer while attempts are open, because they end by then. */
 static void take_step(struct retry_state *retry)
 {
+    if (retry->phase == PHASE_LOST && now_ms(retry) < retry->deadline_ms) {
+        survey_after_exit(retry);
+        return;
+    }
     const bool is_waiting = !list_is_empty(&retry->open);
     const bool hedges = retry->uses_copies || retry->phase < PHASE_WRITING;
     const node_id replica = retry->preferred != NODE_NONE ? retry->preferred : next_replica(retry);
@@ -375,9 +416,10 @@ static void end_with(struct retry_state *retry, struct attempt *attempt)
 /* Ends a write that is done, but whose attempt has no fitting reply. */
 static void end_as_written(struct retry_state *retry, struct attempt *attempt)
 {
+    const struct request *write = &retry->whole->request;
     end_with(retry, attempt);
     buf_clear(&retry->reply);
-    if (retry->whole->request.op == OP_DEL) {
+    if (write->op == OP_DEL || (write->flags & REQUEST_SAY_REPLACED) != 0) {
         reply_integer(&retry->reply, retry->key_existed);
     } else {
         reply_status(&retry->reply, "OK");
@@ -407,20 +449,34 @@ static void take_refusal(struct retry_state *retry, struct attempt *attempt)
     }
 }
 
+/* The attempt's replica has logged the write. Its reply names the version, or zero if unknown. */
+static void begin_confirming(struct retry_state *retry, const struct attempt *attempt)
+{
+    retry->copy.stamp = attempt->request.version;
+    retry->refusers.count = 0;
+    try_again_there(retry, attempt);
+    enter(retry, PHASE_CONFIRMING);
+}
+
 static void take_doubt(struct retry_state *retry, const struct attempt *attempt)
 {
     const bool is_logged =
         bytes_starts_with(item_of(attempt).bytes, "OUTCOMEUNKNOWN " ROUND_UNCONFIRMED_TEXT);
     retry->whole->maybe_executed |= retry->phase == PHASE_WRITING;
-    const bool has_weaker = is_logged && weaken(retry, attempt->level);
+    if (is_logged) {
+        (void)weaken(retry, attempt->level); /* At the weakest, the remaining time may suffice. */
+    }
     if (retry->uses_copies && is_logged) {
         try_again_there(retry, attempt);
     } else if (retry->uses_copies) {
         try_elsewhere(retry, attempt);
-    } else if (has_weaker) {
-        retry->copy.stamp = attempt->request.version;
-        try_again_there(retry, attempt);
-        enter(retry, PHASE_CONFIRMING);
+    } else if (is_logged) {
+        retry->writer = attempt->request.forwarded_to;
+        begin_confirming(retry, attempt);
+    } else if (retry->writer != NODE_NONE && retry->writer == attempt->request.forwarded_to) {
+        enter(retry, PHASE_LOST);
+        /* After this delay, every clock is past any timestamp that the writer has logged. */
+        wait_for(retry, ORIGIN_CLOCK_DRIFT_MS);
     } else {
         give_up(retry);
     }
@@ -428,13 +484,18 @@ static void take_doubt(struct retry_state *retry, const struct attempt *attempt)
 
 static void take_key(struct retry_state *retry, struct attempt *read)
 {
-    retry->key_existed = item_of(read).integer > 0;
+    /* A DEL that an exited writer may have logged must not claim that it did nothing. */
+    retry->key_existed = item_of(read).integer > 0 || (needs_value(retry) && may_be_written(retry));
     try_again_there(retry, read);
     if (needs_value(retry) && !retry->key_existed) {
         end_with(retry, read);
     } else if (retry->uses_copies) {
         choose_stamp(retry);
     } else {
+        const struct peer *peer = links_peer(retry->shards->links, read->request.forwarded_to);
+        retry->writer = read->request.forwarded_to;
+        retry->writer_incarnation = peer != NULL ? peer->incarnation : 0;
+        retry->found_version = read->request.version;
         enter(retry, PHASE_WRITING);
     }
 }
@@ -469,14 +530,18 @@ static void take_result(struct retry_state *retry, struct attempt *attempt)
     }
 }
 
-/* Replicas before release 0.5.0 do not name the write's version, so its value must show it. */
+/* Whether the read has found the write, or a version that is known to replace it. The write's
+ * version is unknown if its reply was lost, or came from a release before 0.5.0. */
 static bool shows_write(const struct retry_state *retry, const struct attempt *read)
 {
     const struct request *write = &retry->whole->request;
     const struct reply_item item = item_of(read);
+    const struct dot version = read->request.version;
     if (retry->copy.stamp.hlc != 0) {
-        return item.kind != REPLY_ERROR &&
-               dot_compare(read->request.version, retry->copy.stamp) >= 0;
+        return item.kind != REPLY_ERROR && dot_compare(version, retry->copy.stamp) >= 0;
+    }
+    if (version.origin != retry->writer || dot_compare(version, retry->found_version) <= 0) {
+        return false;
     }
     return write->op == OP_DEL ? item.kind == REPLY_NIL
                                : item.kind == REPLY_BULK && bytes_equal(item.bytes, write->args[1]);
@@ -486,11 +551,28 @@ static void take_confirmation(struct retry_state *retry, struct attempt *read)
 {
     if (shows_write(retry, read)) {
         end_as_written(retry, read);
+        if (retry->copy.stamp.hlc != 0) {
+            retry->whole->version = retry->copy.stamp; /* The read may have found a later one. */
+        }
         return;
     }
     try_again_there(retry, read);
     if (item_of(read).kind != REPLY_ERROR || !weaken(retry, read->level)) {
-        retry->due_ms = min_u64(now_ms(retry) + CONFIRM_POLL_MS, retry->deadline_ms);
+        wait_for(retry, POLL_MS);
+    }
+}
+
+static void take_survey(struct retry_state *retry, const struct attempt *read)
+{
+    if (item_of(read).kind == REPLY_ERROR || read->request.forwarded_to != read->replica) {
+        enter(retry, PHASE_LOST);
+        wait_for(retry, POLL_MS);
+    } else if (shows_write(retry, read)) {
+        begin_confirming(retry, read);
+    } else if (dot_compare(read->request.version, retry->found_version) > 0) {
+        give_up(retry); /* That version may have replaced the write. */
+    } else if (list_is_empty(&retry->open) && list_is_empty(&retry->answered)) {
+        enter(retry, PHASE_FINDING);
     }
 }
 
@@ -500,6 +582,8 @@ static void take_reply(struct retry_state *retry, struct attempt *attempt)
     request_times_add(&retry->whole->times, &attempt->request.times);
     if (retry->phase == PHASE_CONFIRMING) {
         take_confirmation(retry, attempt);
+    } else if (retry->phase == PHASE_SURVEYING) {
+        take_survey(retry, attempt);
     } else if (outcome == REPLY_OUTCOME_IN_DOUBT) {
         take_doubt(retry, attempt);
     } else if (outcome != REPLY_OUTCOME_DONE) {

@@ -10,10 +10,11 @@
  *   a query for the stamp  if this node has none to give, or forwards a write that needs a quorum,
  *                          whose order must not depend on clocks
  *   a read of the key      for `deletes_only_existing`: once a copy is sent, "absent" could no
- * longer mean that nothing was done
+ *                          longer mean that nothing was done
  *
  * Before cluster version 5 there are no copies. A write goes only to the replica that answers a
- * read of its key, and is repeated only if refused. It reaches a weaker level by read repair.
+ * read of its key, and reaches a weaker level by read repair. It is repeated only if refused, or if
+ * that replica's process has exited and the key is unchanged at all running replicas.
  */
 #ifndef Q_NODE_LEADERLESS_ROUNDS_RETRY_H
 #define Q_NODE_LEADERLESS_ROUNDS_RETRY_H

@@ -309,6 +309,48 @@ static bool counts_within(int64_t count, uint64_t time_ms)
            client.item.integer == count;
 }
 
+TEST(before_version_5_a_killed_replicas_write_is_confirmed_or_repeated)
+{
+    for (int reaches_peers = 0; reaches_peers < 2; reaches_peers++) {
+        open_at_version(CLUSTER_VERSION_4);
+        write_without_reply(reaches_peers);
+        kill_replica(replicas[0]);
+        EXPECT(counts_within(1, 1000) && writes_sent == (reaches_peers ? 1 : 2));
+        EXPECT(token_has(&token, loose_shard(), client.request.version));
+        EXPECT(loose_holds(last_asked, LEVEL_ONE, "k", VALUE));
+        delete_at(last_asked);
+        restart_preferred_replica();
+        EXPECT(converges_to(NULL));
+        close_cluster();
+    }
+}
+
+TEST(before_version_5_a_replaced_write_is_not_repeated)
+{
+    open_at_version(CLUSTER_VERSION_4);
+    write_without_reply(true);
+    kill_replica(replicas[0]);
+    delete_at(replicas[1]);
+    EXPECT(ends_with("OUTCOMEUNKNOWN") && writes_sent == 1);
+    restart_preferred_replica();
+    EXPECT(converges_to(NULL));
+    close_cluster();
+}
+
+TEST(before_version_5_a_write_outlasts_a_slow_disk)
+{
+    static const struct retry_policy IMPATIENT = {.replica_ms = 200};
+    open_at_version(CLUSTER_VERSION_4);
+    world.places[replicas[0]].disk_holds = true;
+    begin_write(LEVEL_CAUSAL, &IMPATIENT);
+    world_run_for(&world, 400);
+    EXPECT(client.count == 0);
+    world.places[replicas[0]].disk_holds = false;
+    EXPECT(ends_with("OK") && writes_sent == 1);
+    EXPECT(token_has(&token, loose_shard(), client.request.version));
+    close_cluster();
+}
+
 TEST(a_write_takes_one_forward)
 {
     open_cluster();
@@ -355,6 +397,16 @@ TEST(a_write_that_was_deleted_at_a_cut_off_replica_does_not_return)
         EXPECT(converges_to(NULL));
         close_cluster();
     }
+}
+
+TEST(a_read_of_cells_names_the_version_that_the_write_returned)
+{
+    open_cluster();
+    REQUIRE(loose_run(replicas[0], OP_SADD, LEVEL_ALL, "k2", "m")->integer == 1);
+    begin(OP_SET, LEVEL_ALL, &SAME_LEVEL);
+    REQUIRE(ends_with("OK") && loose_holds(replicas[1], LEVEL_ONE, "k", VALUE));
+    EXPECT(dot_compare(answer.request.version, client.request.version) == 0);
+    close_cluster();
 }
 
 /* The stable time passes the deletion meanwhile. */
@@ -453,10 +505,14 @@ TEST_MAIN(CASE(a_read_goes_to_another_replica_and_the_next_one_does_not_wait),
           CASE(a_write_at_an_older_replica_is_confirmed_by_its_value),
           CASE(a_write_is_not_acknowledged_below_its_weakest_level),
           CASE(before_version_5_a_write_in_doubt_is_not_repeated),
+          CASE(before_version_5_a_killed_replicas_write_is_confirmed_or_repeated),
+          CASE(before_version_5_a_replaced_write_is_not_repeated),
+          CASE(before_version_5_a_write_outlasts_a_slow_disk),
           CASE(a_write_takes_one_forward),
           CASE(a_second_copy_repeats_that_the_key_was_created),
           CASE(a_write_that_died_with_its_replica_goes_to_another_at_once),
           CASE(a_write_that_was_deleted_at_a_cut_off_replica_does_not_return),
+          CASE(a_read_of_cells_names_the_version_that_the_write_returned),
           CASE(a_late_copy_meets_the_tombstone_or_is_refused),
           CASE(a_write_follows_an_earlier_one_from_a_faster_clock),
           CASE(a_deletion_that_finds_no_key_spares_a_concurrent_write),
