@@ -52,7 +52,6 @@ void node_cut_read(struct control *control, struct cut_page *page)
     struct fake_node *node = fake_of(control);
     REQUIRE(node->cut_page == NULL);
     node->cut_page = page;
-    list_init(&page->link);
     page->of = (struct cut *)(void *)node; /* For node_cut_read_cancel alone. */
 }
 
