@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-# takes: 70 s
+# runs alone: batches end by the clock, so a busy machine makes more of them and raises the counts
 # time limit: 600 s
 """The instructions of the loads in tests/bench/mix.py stay within their budgets.
 
