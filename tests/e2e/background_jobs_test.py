@@ -19,6 +19,7 @@ import threading
 import time
 
 from harness import LONG, Resp, Serve, case, equal, expect, http_get, main, note, wait_until
+from settling import wait_settled
 from storage_work import GROWTH_MAX, LIMIT_S, Node
 
 MIB = 1 << 20
@@ -282,6 +283,7 @@ def register_engine(engine):
             finally:
                 stop.set()
             values = writer.result()
+            wait_settled(serve)
             with Resp(serve.resp(2), limit_s=LIMIT_S) as client:
                 client.ok("SELECT", 1)
                 equal(client.ok("MGET", *values), list(values.values()))
