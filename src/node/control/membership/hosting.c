@@ -29,6 +29,8 @@ struct wish {
     struct cluster_address address;
     struct map_change change;
     bool is_under_way;
+    bool replaces_leaver; /* The change replaces a removing member only to get its address. */
+    bool was_retried;
     uint64_t until_ms;  /* Not under way: it was refused, and that is repeated till then. */
     uint64_t probed_ms; /* When the member at its address was asked whether it is there. */
     struct join_answer answer;
@@ -240,6 +242,13 @@ static void changed(struct map_change *change)
         wish->nonce = 0; /* It asks again, and is then looked at by the newer map. */
         return;
     }
+    if (change->result == Q_EINVAL && wish->replaces_leaver && !wish->was_retried) {
+        /* The member may have left first, and then the node's next request is a plain join. Another
+         * probe gives this node's map the time to show that. */
+        wish->was_retried = true;
+        wish->probed_ms = 0;
+        return;
+    }
     refuse(wish, change->result, change->text);
 }
 
@@ -276,6 +285,7 @@ static bool open_wish(struct control *control,
         tell_answer(wish);
         return false;
     }
+    wish->replaces_leaver = false;
     *out_wish = wish;
     return true;
 }
@@ -298,7 +308,12 @@ static uint32_t alive_ms(const struct node_context *ctx)
  * cluster two nodes may have nothing to say to each other for a while. */
 static bool is_vacant(struct control *control, struct wish *wish, node_id id)
 {
-    if (links_silent_ms(control->links, id) < alive_ms(control->ctx)) {
+    const uint64_t silent_ms = links_silent_ms(control->links, id);
+    const bool is_recent = silent_ms < alive_ms(control->ctx);
+    const bool has_answered =
+        wish->probed_ms != 0 && silent_ms < control->ctx->now_ms - wish->probed_ms;
+    /* A node that learns of its removal restarts empty at once, so it waits out the silence. */
+    if (is_recent && (has_answered || !wish->replaces_leaver)) {
         char text[JOIN_TEXT_MAX];
         (void)snprintf(text, sizeof text,
                        "%s is the address of node %u, which was heard of less than %u s ago: if it "
@@ -312,7 +327,7 @@ static bool is_vacant(struct control *control, struct wish *wish, node_id id)
         about_ask(control, links_peer(control->links, id));
         wish->probed_ms = control->ctx->now_ms;
     }
-    return control->ctx->now_ms - wish->probed_ms >= HOSTING_PROBE_MS;
+    return !is_recent && control->ctx->now_ms - wish->probed_ms >= HOSTING_PROBE_MS;
 }
 
 /* The member with that address: of one that is being replaced there and the one that does it, the
@@ -424,6 +439,8 @@ static void let_in(struct control *control, const struct join_wish *asked)
         command.kind = CLUSTER_COMMAND_REPLACE;
         command.old = old->id;
         command.made_for = old->changed;
+        wish->replaces_leaver = old->state == CLUSTER_NODE_REMOVING &&
+                                (invitation == NULL || invitation->replaces == NODE_NONE);
     }
     if (old == NULL && invitation == NULL && asked->alias.text[0] != '\0' &&
         !control->ctx->options.joins_formed) {

@@ -140,6 +140,63 @@ TEST(a_node_that_waits_may_take_the_place_of_one_that_is_gone)
     world_close(&world);
 }
 
+static void expect_changed(struct map_change *change)
+{
+    REQUIRE(change->result == Q_OK);
+}
+
+/* Node 4 is removed, and restarts empty after `down_ms`. */
+static bool can_be_added_again(uint64_t down_ms)
+{
+    struct world world;
+    open_with_one_waiting(&world);
+    int count = 0;
+    struct node_invitation first = {.done = count_done, .owner = &count};
+    node_invite(node_of(&world, 1)->control, &first, "127.0.0.1:7004");
+    run_until_done(&world, &count);
+    world_run_for(&world, 2000);
+    world_crash(&world, 4, 0);
+    world_wipe(&world, 4);
+
+    /* Node 2 sees the removal begin, and is cut off before it ends. */
+    const struct cluster_command command = {
+        .kind = CLUSTER_COMMAND_STATE,
+        .made_for = cluster_map_node(node_of(&world, 1)->ctx->view.map, 4)->changed,
+        .node = {.id = 4, .state = CLUSTER_NODE_REMOVING}};
+    struct map_change change = {.done = expect_changed};
+    router_change_map(node_of(&world, 1)->router, &change, &command, 0);
+    for (int i = 0; i < 5000 && !knows(&world, 2, 4, CLUSTER_NODE_REMOVING); i++) {
+        world_step(&world);
+    }
+    world_run_for(&world, 2);
+    world_cut(&world, 2, 1, true);
+    world_cut(&world, 2, 3, true);
+    world_run_for(&world, down_ms);
+
+    world.options.rejoin = true;
+    world_start(&world, 4);
+    count = 0;
+    struct node_invitation second = {.done = count_done, .owner = &count};
+    node_invite(node_of(&world, 2)->control, &second, "127.0.0.1:7004");
+    world_run_for(&world, 2 * HOSTING_PROBE_MS);
+    REQUIRE(knows(&world, 2, 4, CLUSTER_NODE_REMOVING));
+    world_cut(&world, 2, 1, false);
+    world_cut(&world, 2, 3, false);
+    run_until_done(&world, &count);
+    world_close(&world);
+    return second.result == Q_OK && second.id == 5;
+}
+
+TEST(an_invitation_succeeds_when_the_member_at_its_address_leaves_meanwhile)
+{
+    EXPECT(can_be_added_again(10000));
+}
+
+TEST(an_invitation_waits_for_a_removing_member_that_has_just_stopped)
+{
+    EXPECT(can_be_added_again(100));
+}
+
 TEST(a_refusal_by_the_map_is_the_answer_to_the_invitation)
 {
     struct world world;
@@ -300,6 +357,8 @@ TEST_MAIN(CASE(a_node_that_waits_is_invited_and_becomes_a_member),
           CASE(a_node_whose_only_contact_dies_halfway_is_invited_by_the_others),
           CASE(a_node_that_restarts_before_it_has_the_map_can_be_added_again),
           CASE(a_node_that_waits_may_take_the_place_of_one_that_is_gone),
+          CASE(an_invitation_succeeds_when_the_member_at_its_address_leaves_meanwhile),
+          CASE(an_invitation_waits_for_a_removing_member_that_has_just_stopped),
           CASE(a_refusal_by_the_map_is_the_answer_to_the_invitation),
           CASE(an_address_where_nobody_asks_to_join_is_named_in_time),
           CASE(an_invitation_that_is_over_is_not_taken_by_whoever_starts_there_later),
