@@ -2,6 +2,7 @@
 # takes: 20 s
 # time limit: 1200 s
 """Snapshots between real nodes: sent once, ingested, and exchanged with earlier releases."""
+import concurrent.futures
 import contextlib
 import os
 import random
@@ -167,13 +168,22 @@ def mixed():
         note(f"installed at the start: {'snapshot_recovering' in process.stderr()}")
 
 
-def kill_at(process, path):
-    """Polls faster than wait_until, because the file exists only for a moment."""
-    deadline = time.monotonic() + LIMIT_S
-    while not path.exists() and "snapshot_installed group=1" not in process.stderr():
-        expect(time.monotonic() < deadline, f"{path.name} does not appear")
-        time.sleep(0.001)
-    process.stop(signal.SIGKILL)
+def interrupt_refill(cluster, start, path):
+    """Kills node 3 when a snapshot has created `path`, which exists only for a moment. Returns the
+    values that the node has missed, or None if the log still had them."""
+    cluster.processes[3].stop()
+    values = fill(cluster.resp(1), 12)
+    time.sleep(0.5)  # The log is cut ten times a second.
+    process = start(3)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        caught_up = pool.submit(wait_until, lambda: not process.is_running() or cluster.is_ready(3),
+                                LIMIT_S, "node 3 catches up")
+        while not (path.exists() or caught_up.done()):
+            time.sleep(0.001)
+        got_snapshot = not caught_up.done() or "snapshot_installed group=1" in process.stderr()
+        process.stop(signal.SIGKILL)
+        caught_up.result()
+    return values if got_snapshot else None
 
 
 @case("0.4.0 and this release start on each other's unfinished transfers and installations")
@@ -187,10 +197,8 @@ def upgrade_and_rollback():
         programs = cluster.start_released, cluster.start
         for name in ("progress", "ingest"):
             for first, second in (programs, programs[::-1]):
-                cluster.processes[3].stop()
-                values = fill(cluster.resp(1), 12)
-                time.sleep(0.5)  # The log is cut ten times a second.
-                kill_at(first(3), staged / name)
+                values = wait_until(lambda: interrupt_refill(cluster, first, staged / name),
+                                    3 * LIMIT_S, "node 3 needs a snapshot")
                 note(f"{second.__name__} finds {sorted(os.listdir(staged))}")
                 process = second(3)
                 expect_local(cluster, 3, values)
