@@ -115,11 +115,35 @@ static void dissolve(struct partitioning *partitions, uint16_t number)
     }
 }
 
+/* A node that is added during a removal can join a stand-in, whose partition then stays. The
+ * stand-in leaves the smaller of its two partitions, or the later one. False: there is none. */
+static bool release_stand_in(struct partitioning *partitions)
+{
+    for (uint16_t i = 0; i < partitions->count; i++) {
+        struct cluster_members *later = &partitions->members[i];
+        for (size_t j = 0; j < later->count; j++) {
+            uint16_t first = 0;
+            (void)partitioning_find(partitions, later->nodes[j], &first);
+            struct cluster_members *earlier = &partitions->members[first];
+            struct cluster_members *smaller = earlier->count < later->count ? earlier : later;
+            if (first != i && smaller->count > 1) {
+                take(smaller, later->nodes[j]);
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 bool partitioning_merge(struct partitioning *partitions)
 {
+    bool has_released = false;
+    while (release_stand_in(partitions)) {
+        has_released = true;
+    }
     const size_t filled = (node_count(partitions) + partitions->size - 1) / partitions->size;
     if (partitions->count <= filled) {
-        return false;
+        return has_released;
     }
     dissolve(partitions, least(partitions));
     return true;

@@ -41,7 +41,8 @@ bool partitioning_take(struct partitioning *partitions, node_id node);
 /* Of a node that is alone in its partition and lost: `other`, which has another partition, too,
  * takes its place until partitioning_merge dissolves this one. False when it is not alone. */
 bool partitioning_stand_in(struct partitioning *partitions, node_id node, node_id other);
-/* The second half: dissolves a partition if the nodes do not fill so many. False when they do. */
+/* The second half: dissolves a partition if the nodes do not fill so many, and leaves a stand-in
+ * that is no longer alone in only one partition. False when nothing changes. */
 bool partitioning_merge(struct partitioning *partitions);
 /* The number of the partition that the node is in; false when it is in none. */
 bool partitioning_find(const struct partitioning *partitions, node_id node, uint16_t *out_number);

@@ -198,6 +198,27 @@ TEST(a_node_that_stands_in_for_a_lost_one_is_in_one_partition_in_the_end)
     EXPECT(is_sound(&partitions) && nodes_in(&partitions) == 4);
 }
 
+static bool can_add_beside_stand_in(uint8_t size, node_id added)
+{
+    const node_id lost = size + 1U;
+    struct partitioning partitions = grown(size, lost);
+    bool can = partitioning_stand_in(&partitions, lost, 1);
+    for (node_id node = lost + 1; node <= lost + added; node++) {
+        can = can && partitioning_add(&partitions, node);
+    }
+    return can && partitioning_merge(&partitions) && is_sound(&partitions) &&
+           nodes_in(&partitions) == (size_t)size + added && !partitioning_merge(&partitions);
+}
+
+TEST(a_stand_in_ends_in_one_partition_when_nodes_are_added_meanwhile)
+{
+    for (uint8_t size = 1; size <= SIZES; size++) {
+        for (node_id added = 1; added <= size + 1U; added++) {
+            EXPECT(can_add_beside_stand_in(size, added));
+        }
+    }
+}
+
 TEST(there_is_a_largest_number_of_partitions)
 {
     struct partitioning partitions = {.size = 1};
@@ -216,4 +237,5 @@ TEST_MAIN(CASE(there_are_as_many_partitions_as_the_nodes_fill),
           CASE(a_node_that_is_in_none_cannot_leave),
           CASE(both_halves_of_leaving_come_to_the_same),
           CASE(a_node_that_stands_in_for_a_lost_one_is_in_one_partition_in_the_end),
+          CASE(a_stand_in_ends_in_one_partition_when_nodes_are_added_meanwhile),
           CASE(there_is_a_largest_number_of_partitions))
