@@ -29,7 +29,7 @@ struct removal {
     uint64_t nonce;     /* Of the directory that was removed. */
     bool keeps_data;    /* It may hold writes that no other node has. */
     bool awaits_invite; /* Otherwise the emptied node asks to join again. */
-    /* Who is told of data that is set aside; empty before cluster version 5. */
+    /* Told of data set aside, and asked for readmission. Empty before cluster version 5. */
     uint8_t member_count;
     struct cluster_address members[REMOVAL_MEMBERS_MAX];
 };

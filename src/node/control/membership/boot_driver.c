@@ -178,6 +178,19 @@ static int check_options(const struct node_context *ctx, char *error, size_t err
     return Q_OK;
 }
 
+/* Every node in a removed node's list may have left too, so it also asks the members that its
+ * stored removal names. Listed members answer its hellos. */
+static void ask_unlisted_members(struct control *control)
+{
+    const struct removal *removal = control->removal;
+    for (size_t i = 0; removal != NULL && i < removal->member_count; i++) {
+        const struct cluster_address *member = &removal->members[i];
+        if (cluster_list_find(&control->ctx->list, cluster_address_bytes(member)) == NODE_NONE) {
+            joining_lost_disk(control, member);
+        }
+    }
+}
+
 int boot_driver_start(struct control *control, char *error, size_t error_size)
 {
     int err = check_options(control->ctx, error, error_size);
@@ -201,7 +214,11 @@ int boot_driver_start(struct control *control, char *error, size_t error_size)
         (control->ctx->options.contact_count > 0 || control->ctx->options.await_invite)) {
         return joining_start(control, error, error_size);
     }
-    return start_boot(control, error, error_size);
+    err = start_boot(control, error, error_size);
+    if (err == Q_OK) {
+        ask_unlisted_members(control);
+    }
+    return err;
 }
 
 static void write_hello(const struct control *control, bool asks, struct buf *out)

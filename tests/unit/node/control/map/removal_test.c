@@ -14,6 +14,7 @@
 static node_id leaver;
 static node_id other;
 static struct removal removal;
+static bool lists_only_itself;
 
 static void tweak(const struct world_place *place, struct node_options *options)
 {
@@ -21,6 +22,11 @@ static void tweak(const struct world_place *place, struct node_options *options)
     options->starts_over = true;
     options->resume_alone = true;
     options->dead_after_ms = 1000;
+    if (lists_only_itself) {
+        options->rejoin = true;
+        options->address_count = 1;
+        memcpy(options->addresses[0], options->self, sizeof options->addresses[0]);
+    }
 }
 
 static void begin(void)
@@ -108,6 +114,26 @@ TEST(a_node_removed_while_cut_off_keeps_its_writes)
     EXPECT(!removal.awaits_invite);
     EXPECT(removal.keeps_data);
     expect_recoverable();
+    loose_close();
+}
+
+TEST(a_node_removed_while_cut_off_rejoins_through_unlisted_members)
+{
+    begin();
+    drop_while_cut_off();
+    root_run_for(&world, 2000);
+    loose_cut_off(leaver, false);
+    wait_for_removal();
+    root_run_for(&world, 2000);
+    world.dials = true;
+    lists_only_itself = true;
+    restart_empty();
+    lists_only_itself = false;
+    const struct node_context *ctx = loose_node(leaver)->ctx;
+    for (int i = 0; i < PATIENCE_MS && !ctx->booted; i++) {
+        root_step(&world);
+    }
+    EXPECT(ctx->booted && ctx->identity.cluster_id == removal.cluster_id);
     loose_close();
 }
 
@@ -214,6 +240,7 @@ TEST_MAIN(CASE(a_member_is_copied_before_it_drops_a_replica_that_has_not_drained
           CASE(after_the_copy_the_member_starts_with_the_new_map_and_never_an_older_one),
           CASE(a_node_that_has_handed_over_keeps_nothing_and_awaits_an_invitation),
           CASE(a_node_removed_while_cut_off_keeps_its_writes),
+          CASE(a_node_removed_while_cut_off_rejoins_through_unlisted_members),
           CASE(a_map_that_drops_only_its_replica_deletes_nothing),
           CASE(members_report_the_data_of_an_idle_node_until_it_is_deleted),
           CASE(random_notices_are_read_back_and_truncated_ones_refused))
