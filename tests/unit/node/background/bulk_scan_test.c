@@ -44,7 +44,9 @@ static void open_node(void)
 {
     static const struct fetcher fetcher = {.start = start, .cancel = cancel};
     static const struct env env = {.fetcher = &fetcher};
+    static struct memory_ledger unlimited;
     ctx = (struct node_context){.env = &env, .engine = memory_engine_new(), .now_ms = 60000};
+    ctx.ledger = &unlimited;
     ctx.options.background_rate = RATE;
     ctx.pacer = pacer_new(&ctx);
     ctx.scans = bulk_scans_new(&ctx);
