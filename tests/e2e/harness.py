@@ -436,9 +436,10 @@ def answers_ping(port):
 # --- HTTP ---------------------------------------------------------------------------------------
 
 
-def http_get(port, path, method="GET", headers=None, body=None, limit_s=IO_LIMIT_S):
-    """(status, headers, body) of one request."""
-    connection = http.client.HTTPConnection("127.0.0.1", port, timeout=limit_s)
+def http_get(port, path, method="GET", headers=None, body=None, limit_s=IO_LIMIT_S, tls=None):
+    """(status, headers, body) of one request; over HTTPS if `tls` is an SSL context."""
+    connection = (http.client.HTTPSConnection("127.0.0.1", port, timeout=limit_s, context=tls)
+                  if tls else http.client.HTTPConnection("127.0.0.1", port, timeout=limit_s))
     try:
         connection.request(method, path, body=body, headers=headers or {})
         response = connection.getresponse()

@@ -6,8 +6,8 @@ from harness import http_get, wait_until
 SETTLE_LIMIT_S = 90
 
 
-def _page(port, path):
-    status, _, body = http_get(port, path)
+def _page(port, path, tls):
+    status, _, body = http_get(port, path, tls=tls)
     if status != 200:
         raise ValueError(f"{path} at port {port} answers {status}: {body[:200]}")
     return json.loads(body)
@@ -41,17 +41,17 @@ def _node_obstacles(status, may_fail):
         yield status["verdict"]
 
 
-def is_settled(http_ports, may_fail=0, balanced=False):
+def is_settled(http_ports, may_fail=0, balanced=False, tls=None):
     """True if the nodes at these native HTTP ports are all the members and have the same map,
     nothing moves, every group is available, and no leaderless write awaits replication. Each node
     must report that `may_fail` nodes may fail; with `balanced`, that the preferred replicas lead.
     Otherwise raises ValueError with the reason, which `wait_until` shows when it gives up."""
     versions = set()
     for port in http_ports:
-        cluster = _page(port, "/v1/cluster")
+        cluster = _page(port, "/v1/cluster", tls)
         versions.add(cluster["version"])
         obstacles = [*_map_obstacles(cluster, len(http_ports)),
-                     *_node_obstacles(_page(port, "/status"), may_fail)]
+                     *_node_obstacles(_page(port, "/status", tls), may_fail)]
         if balanced:
             obstacles += [f"the leadership has yet to move: {shard}" for shard in cluster["shards"]
                           if shard["leader"] not in (None, shard["target"][0])]

@@ -30,7 +30,7 @@ def started():
     with Cluster(4, context(authority.ca, authority.pair("client")), options) as cluster:
         cluster.ca = authority.ca
         cluster.start_all()
-        wait_settled(cluster, may_fail=1)
+        wait_settled(cluster, may_fail=1, tls=cluster.settings)
         cluster.limit(RATE, DELAY_S)
         yield cluster
 
@@ -51,7 +51,7 @@ def crosses_links(cluster, copies, what, size=SIZE):
     terms_before, bytes_before, began = terms(cluster), cluster.bytes_sent(), time.monotonic()
     yield
     took = time.monotonic() - began
-    wait_settled(cluster, may_fail=1)
+    wait_settled(cluster, may_fail=1, tls=cluster.settings)
     sent = (cluster.bytes_sent() - bytes_before) / size
     note(f"{what}: {took:.2f} s, {sent:.2f} copies")
     equal(terms(cluster), terms_before, what)
@@ -76,7 +76,7 @@ def large_leaderless_value():
     with started() as cluster:
         cluster.admin(1, "keyspace", "create", "loose", "--engine", "leaderless", "--shards", 1,
                       "--rf", 3, "--level", "quorum", "--number", 1, "--value-size-max", SIZE)
-        wait_settled(cluster, may_fail=1)
+        wait_settled(cluster, may_fail=1, tls=cluster.settings)
         replicas = cluster.status(1)["shards"][1]["replicas"]
         for node in cluster.all_nodes():
             with cluster.client(node) as client:

@@ -1,11 +1,10 @@
 """Certificates, clients and clusters for the TLS tests and the TLS benchmark."""
-import http.client
 import json
 import os
 import socket
 import ssl
 
-from harness import IO_LIMIT_S, QUORATE, Resp, Serve, equal, need, new_directory, run
+from harness import IO_LIMIT_S, QUORATE, Resp, Serve, equal, http_get, need, new_directory, run
 
 NODE = "extendedKeyUsage=serverAuth,clientAuth\nsubjectAltName=IP:127.0.0.1"
 INTERMEDIATE = "basicConstraints=critical,CA:TRUE\nkeyUsage=keyCertSign"
@@ -87,14 +86,8 @@ class TlsServe(Serve):
         self.settings = settings
 
     def get(self, node, path):
-        connection = http.client.HTTPSConnection("127.0.0.1", self.http(node), timeout=IO_LIMIT_S,
-                                                 context=self.settings)
-        try:
-            connection.request("GET", path)
-            response = connection.getresponse()
-            return response.status, response.read().decode()
-        finally:
-            connection.close()
+        status, _, body = http_get(self.http(node), path, tls=self.settings)
+        return status, body.decode()
 
     def is_ready(self, node):
         return self.get(node, "/readyz")[0] == 200
