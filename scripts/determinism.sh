@@ -27,7 +27,7 @@ cd "$(dirname "$0")/.."
 #   sim/audit/heap_count             counts the heap for a bound; no hash depends on it
 outside='base/os/(heap|heap_try|log|clock|pages|cpu_clock|fiber)'
 outside+='|store/(os_files|rocks|rocks_(filter|ingester|level0|load|options|reclaim))'
-outside+='|store/rocks_(pace|properties)'
+outside+='|store/rocks_(layout|pace|properties)'
 outside+='|store/(compaction_gate|dead_bytes|disk_speed)'
 outside+='|sim/(main|run/(arguments|campaign|attempt|shrink|seeds_file)|crash/campaign)'
 outside+='|sim/audit/heap_count'
@@ -54,7 +54,7 @@ allowed+='|qsort'
 allowed+='|json_[a-z_]*'
 # Scripts: Lua without its io, os and package libraries, the jump out of a script that is ended,
 # SHA-1, and character classes of the "C" locale.
-allowed+='|lua_[a-z]*|luaL_(add|check|opt)[a-z]*'
+allowed+='|lua_[a-z]*|luaL_(add|check|opt)[a-z]*|luaL_newstate'
 allowed+='|luaL_(argerror|buffinit|error|getmetafield|loadbuffer|prepbuffer|pushresult|register)'
 allowed+='|luaopen_(base|bit|cjson|math|string|table)|_setjmp|__longjmp_chk'
 allowed+='|__real_luaS_newlstr|__real_luaC_step|luaM_realloc_|luaS_resize'
