@@ -102,6 +102,19 @@ TEST(a_script_that_holds_whole_shards_finishes_first)
     world_close(&world);
 }
 
+static void keep_script_running(struct caller *caller, node_id node, const char *const keys[2])
+{
+    if (caller->answers[0].count > 0) {
+        REQUIRE(caller->answers[0].item.kind != REPLY_ERROR);
+        caller_close(caller);
+        caller->count = 0;
+    }
+    if (caller->count == 0) {
+        *caller = (struct caller){.world = &world, .node = node};
+        (void)caller_eval(caller, WRITE_BOTH "for i = 1, 1500000 do end", keys[0], keys[1]);
+    }
+}
+
 TEST(long_transactions_that_always_overlap_do_not_starve_a_reshard)
 {
     static const char *const KEYS[][2] = {{"a", "b"}, {"d", "c"}, {"e", "f"}};
@@ -109,16 +122,7 @@ TEST(long_transactions_that_always_overlap_do_not_starve_a_reshard)
     open_for_long_scripts(&world, 3, 0);
     for (int step = 0; step < 30000 && keyspace()->shard_count == 2; step++) {
         for (int i = 0; i < 3 && step >= 500 * i; i++) {
-            if (callers[i].answers[0].count > 0) {
-                EXPECT(callers[i].answers[0].item.kind != REPLY_ERROR);
-                caller_close(&callers[i]);
-                callers[i].count = 0;
-            }
-            if (callers[i].count == 0) {
-                callers[i] = (struct caller){.world = &world, .node = (node_id)i + 1};
-                (void)caller_eval(&callers[i], WRITE_BOTH "for i = 1, 1500000 do end", KEYS[i][0],
-                                  KEYS[i][1]);
-            }
+            keep_script_running(&callers[i], (node_id)i + 1, KEYS[i]);
         }
         if (step == 1200) {
             begin_reshard(1);

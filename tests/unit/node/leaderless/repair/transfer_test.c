@@ -166,10 +166,10 @@ TEST(a_page_is_read_once_by_another_thread_however_long_that_takes)
     open_behind(1);
     world.places[1].env.fetcher = &fetcher;
     world.places[2].env.fetcher = &fetcher;
-    for (int i = 0; pending == NULL; i++) {
-        REQUIRE(i < 10000);
+    for (int i = 0; i < 10000 && pending == NULL; i++) {
         root_step(&world);
     }
+    REQUIRE(pending != NULL);
     root_run_for(&world, 2000); /* The receiver repeats its question. */
     REQUIRE(page_bytes == 0);
     world.places[1].env.fetcher = NULL;
