@@ -46,11 +46,33 @@ static enum order_session draw_session(struct testbed *bed, uint32_t key)
     return ORDER_SHARED;
 }
 
+/* Whether a healthy host's map has the key only on hosts with an injected fault. A kill by /fail
+ * does not count, because the manager must copy the keys first. */
+static bool has_only_faulty_replicas(const struct testbed *bed, uint32_t key)
+{
+    const uint32_t healthy = hosts_in_cluster(bed) & ~bed->round.impaired;
+    for (node_id place = 1; place <= TESTBED_HOSTS; place++) {
+        if ((healthy & host_bit(place)) == 0) {
+            continue;
+        }
+        struct buf stored = {0};
+        const struct cluster_shard *shard =
+            losses_find_shard(bed, ward_node(&bed->ward, place)->ctx, key, &stored);
+        buf_deinit(&stored);
+        if (shard != NULL &&
+            (hosts_of_members(hosts_map(bed, place), &shard->replicas) & ~bed->round.faulty) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* A read also gets 404 when no replica answers. */
 static bool may_be_unreachable(const struct testbed *bed, uint32_t key, uint64_t began_ms)
 {
     const uint32_t impaired = bed->round.is_healed ? 0 : bed->round.impaired;
     return hosts_count(impaired) > 1 || (bed->losses.holders[key] & ~impaired) == 0 ||
+           (impaired != 0 && has_only_faulty_replicas(bed, key)) ||
            testbed_now(bed) >= began_ms + REPLICAS_PATIENCE_MS;
 }
 
