@@ -51,7 +51,7 @@ if(QUORATE_LTO AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_BUILD_TYPE STREQ
     # A turn of the loop, and the messages of Raft.
     core/raft/collect.c core/raft/configuration.c core/raft/membership.c core/raft/message.c
     core/raft/progress.c core/raft/transfer.c wire/frame.c
-    node/background/bulk_scan.c
+    node/background/bulk_scan.c node/memory_turn.c node/raft/follower_lag.c
     node/dispatch.c node/turn.c node/links/peer_message.c node/links/send.c
     node/control/membership/epoch_fence.c node/control/membership/policy.c
     node/raft/gathering.c node/raft/linger.c node/raft/raft_batch.c node/raft/schedule.c
@@ -65,13 +65,15 @@ if(QUORATE_LTO AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_BUILD_TYPE STREQ
     db/effects.c db/machine/layered.c node/raft/speculation.c node/router/script_texts.c
     # Collections.
     db/collection/collection.c db/collection/page*.c db/collection/tree_*.c
-    db/types/fields.c db/types/list_store.c db/types/zset.c)
+    db/types/fields.c db/types/list_store.c db/types/zset.c db/types/hashes.c db/types/lists.c
+    db/types/sets.c db/types/zset_members.c db/types/field_expiry.c db/types/type.c)
   list(TRANSFORM patterns PREPEND ${CMAKE_SOURCE_DIR}/src/)
   file(GLOB sources CONFIGURE_DEPENDS ${patterns})
   set(is_static_library "$<STREQUAL:$<TARGET_PROPERTY:TYPE>,STATIC_LIBRARY>")
   # GCC guesses that code behind many tests is cold, and would optimise it for size.
   set(all_is_hot --param=hot-bb-frequency-fraction=1000000000)
-  set(options -flto -ffat-lto-objects ${all_is_hot}
+  # Without frame pointers, perf needs `--call-graph dwarf` for the callers of these functions.
+  set(options -flto -ffat-lto-objects ${all_is_hot} -fomit-frame-pointer
     --param=max-inline-insns-auto=40 --param=inline-unit-growth=150)
   set_property(SOURCE ${sources} APPEND PROPERTY COMPILE_OPTIONS
     "$<${is_static_library}:${options}>")
