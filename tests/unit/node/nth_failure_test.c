@@ -630,6 +630,8 @@ TEST(every_kind_of_call_was_failed_at_every_place_it_is_made_from)
     size_t places = 0;
     EXPECT(nftw(TEST_SOURCE_DIR "/../src", count_places, 16, FTW_PHYS) == 0);
     for (enum fault_kind kind = 0; kind <= FAULT_LIST; kind++) {
+        print_message("# %s: %zu places in the source\n", fault_kind_name(kind),
+                      source_places[kind]);
         EXPECT(source_places[kind] > 0);
         EXPECT(fault_calls_failed(&seen, kind) >= source_places[kind]);
     }

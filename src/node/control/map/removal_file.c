@@ -113,12 +113,11 @@ int removal_store_next_map(struct files *files, const struct cluster_map *map)
 
 bool removal_needs_copy(struct files *files)
 {
-    struct file *file = NULL;
-    if (files->open(files->context, NEXT_MAP_PATH, false, &file) != Q_OK) {
-        return false;
-    }
-    files->close(files->context, file);
-    return true;
+    struct buf body = {0};
+    uint16_t version = 0;
+    const int err = whole_file_load(&next_map_kind, files, &body, &version);
+    buf_deinit(&body);
+    return err == Q_OK || err == Q_ECORRUPT;
 }
 
 int removal_mark_copy(struct files *copy)
