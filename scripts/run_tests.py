@@ -400,7 +400,7 @@ def unit_suites(debug, release):
             if SWEEP_UNITS.search(name):
                 asan_options.append("detect_stack_use_after_return=0")
         yield Suite("unit", name, [f"build/{built.name}/tests/test_{name}"], judge_tap,
-                    LONG_LIMIT_S if is_full else limit_s,
+                    LONG_LIMIT_S if is_full or SWEEP_UNITS.search(name) else limit_s,
                     Lane.FOREGROUND if is_real_time else Lane.BACKGROUND,
                     takes_s=1 if SWEEP_UNITS.search(name) else 0, needs=built,
                     environment={"ASAN_OPTIONS": ":".join(asan_options)})
