@@ -76,7 +76,8 @@ static int start_node(struct testbed *bed, node_id place, char error[ERROR_SIZE]
     const struct rescue_disk disk = open_storage(bed, place);
     hosts_configure(bed, place, &bed->ward.options);
     bed->ward.options.seed = prng_next(&bed->prng);
-    int err = removal_needs_copy(disk.files) ? copy_directory(bed, place, disk.files) : Q_OK;
+    int err = removal_find_next_map(disk.files);
+    err = err == Q_OK ? copy_directory(bed, place, disk.files) : err == Q_ENOTFOUND ? Q_OK : err;
     err = err == Q_OK ? rescue_alone_finish(&disk, error, ERROR_SIZE) : err;
     if (err == Q_OK) {
         err = ward_start(&bed->ward, place, disk.files, disk.engine, error, ERROR_SIZE);

@@ -85,7 +85,8 @@ void kept_data_read(struct testbed *bed, node_id place)
                                      bed->ward.options.wal_segment_size};
     char error[ERROR_SIZE] = "";
     struct jar jar;
-    int err = removal_needs_copy(disk.files) ? removal_mark_copy(disk.files) : Q_OK;
+    int err = removal_find_next_map(disk.files);
+    err = err == Q_OK ? removal_mark_copy(disk.files) : err == Q_ENOTFOUND ? Q_OK : err;
     err = err == Q_OK ? recover(&disk, error) : err;
     err = err == Q_OK ? start_offline(&jar, &disk, error) : err;
     if (err == Q_OK) {

@@ -152,9 +152,16 @@ int removed_data_clear(const char *directory, char *error, size_t error_size)
 int removed_data_copy(const char *directory, char *error, size_t error_size)
 {
     struct files *files = os_files_new(directory);
-    const int err = files != NULL && removal_needs_copy(files) ? copy(directory, files) : Q_OK;
+    const int found = files != NULL ? removal_find_next_map(files) : Q_EIO;
+    const int err = found == Q_OK ? copy(directory, files) : found;
     os_files_free(files);
-    if (err != Q_OK) {
+    if (found == Q_ENOTFOUND) {
+        return Q_OK;
+    }
+    if (found != Q_OK) {
+        (void)snprintf(error, error_size, "%s/" NEXT_MAP_PATH " cannot be read: %s", directory,
+                       err_text(err));
+    } else if (err != Q_OK) {
         (void)snprintf(error, error_size,
                        "this node may hold writes that no other node has, but its files cannot be "
                        "copied to %s/" ASIDE_REMOVED ASIDE_COPYING ": %s",

@@ -151,7 +151,7 @@ static void turn(void *context)
         loop_stop(server->loop);
         return;
     }
-    if (health == Q_EAGAIN && removal_needs_copy(server->files)) {
+    if (health == Q_EAGAIN && removal_find_next_map(server->files) != Q_ENOTFOUND) {
         server->hooks.start_again(server->hooks.context);
     }
     if (health != Q_OK) {

@@ -128,6 +128,15 @@ TEST(a_copy_shares_only_immutable_files_and_replaces_an_interrupted_one)
     end();
 }
 
+TEST(an_unreadable_next_map_stops_the_start)
+{
+    begin(true);
+    REQUIRE(files->make_directory(files->context, NEXT_MAP_PATH) == Q_OK);
+    EXPECT(removed_data_copy(directory.path, error, sizeof error) == Q_EIO);
+    EXPECT(strstr(error, NEXT_MAP_PATH " cannot be read") != NULL && has("wal"));
+    end();
+}
+
 TEST(auto_join_moves_a_copy_to_where_it_is_still_reported)
 {
     char data[128];
@@ -143,6 +152,7 @@ TEST(auto_join_moves_a_copy_to_where_it_is_still_reported)
 }
 
 TEST_MAIN(CASE(a_copy_shares_only_immutable_files_and_replaces_an_interrupted_one),
+          CASE(an_unreadable_next_map_stops_the_start),
           CASE(auto_join_moves_a_copy_to_where_it_is_still_reported),
           CASE(later_removals_leave_earlier_data_alone),
           CASE(an_interrupted_move_is_finished),

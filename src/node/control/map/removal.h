@@ -45,8 +45,8 @@ bool removal_is_pending(struct files *files, struct removal *out_removal);
 
 /* Durable when it returns Q_OK. Q_EIO, Q_ENOSPC. */
 int removal_store_next_map(struct files *files, const struct cluster_map *map);
-/* Whether the directory must be copied before its node starts. */
-bool removal_needs_copy(struct files *files);
+/* Q_OK: the directory must be copied before its node starts. Q_ENOTFOUND: it need not. Q_EIO. */
+int removal_find_next_map(struct files *files);
 /* Stores a removal in the copy, so that no node starts on it. Q_OK, or the storage error. */
 int removal_mark_copy(struct files *copy);
 /* Call it once the copy is durable. Q_OK, or the storage error. */

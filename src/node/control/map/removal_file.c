@@ -111,13 +111,13 @@ int removal_store_next_map(struct files *files, const struct cluster_map *map)
     return err;
 }
 
-bool removal_needs_copy(struct files *files)
+int removal_find_next_map(struct files *files)
 {
     struct buf body = {0};
     uint16_t version = 0;
     const int err = whole_file_load(&next_map_kind, files, &body, &version);
     buf_deinit(&body);
-    return err == Q_OK || err == Q_ECORRUPT;
+    return err == Q_ECORRUPT ? Q_OK : err; /* Even a damaged file asks for the copy. */
 }
 
 int removal_mark_copy(struct files *copy)

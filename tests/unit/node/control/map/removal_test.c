@@ -208,14 +208,14 @@ static void stop_for_copy(void)
     root_map_is_newer(loose_node(leaver)->control);
     REQUIRE(loose_node(leaver)->ctx->failure == Q_EAGAIN);
     world_crash(&world, leaver, 0);
-    REQUIRE(removal_needs_copy(world.places[leaver].files));
+    REQUIRE(removal_find_next_map(world.places[leaver].files) == Q_OK);
 }
 
 TEST(a_member_is_copied_before_it_drops_a_replica_that_has_not_drained)
 {
     stop_for_copy();
     EXPECT(removal_mark_copy(world.places[leaver].files) == Q_OK);
-    EXPECT(!removal_needs_copy(world.places[leaver].files));
+    EXPECT(removal_find_next_map(world.places[leaver].files) == Q_ENOTFOUND);
     loose_cut_off(leaver, false);
     expect_recoverable();
     loose_close();
@@ -230,7 +230,7 @@ TEST(after_the_copy_the_member_starts_with_the_new_map_and_never_an_older_one)
     EXPECT(view_load(&old, files) == Q_OK && removal_take_next_map(files) == Q_OK);
     EXPECT(removal_store_next_map(files, old.map) == Q_OK && removal_take_next_map(files) == Q_OK);
     view_deinit(&old);
-    EXPECT(!removal_needs_copy(files));
+    EXPECT(removal_find_next_map(files) == Q_ENOTFOUND);
     root_start(&world, leaver);
     EXPECT(cluster_map_node_load(loose_node(leaver)->ctx->view.map, leaver) == 0);
     loose_close();
