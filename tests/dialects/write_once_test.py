@@ -113,6 +113,9 @@ def stamps():
     equal(manager.read("key"), 404)
     write = ("Q.WITH", "LEVEL", "all", "STAMP", stamp, "SET", "key", 1)
     equal((first.execute_command(*write), manager.read("key")), (b"OK", 1))
+    for line in ("SET key 2", "DEL key"):
+        error = error_of(first, f"Q.WITH STAMP {stamp.decode()} {line}")
+        expect("another write of this key" in error, f"{line}: {error}")
     equal(manager.status("DELETE", "/delete/key"), 200)
     equal(second.execute_command(*write), b"OK")
     for line, text in (("Q.WITH STAMP 5.1 SET key 2", "too old"),

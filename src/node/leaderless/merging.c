@@ -290,10 +290,17 @@ static bool foresee(struct leaderless_replica *replica, struct bytes key, struct
     return true;
 }
 
-bool merging_foresee_version(struct leaderless_replica *replica,
-                             struct bytes key,
-                             struct version *out_version)
+static bool is_same_write(const struct round *round, bool is_deletion, struct bytes value)
 {
+    return is_deletion == round->is_deletion && (is_deletion || bytes_equal(value, round->value));
+}
+
+bool merging_foresee_version(struct leaderless_replica *replica,
+                             const struct round *round,
+                             struct version *out_version,
+                             bool *out_is_same)
+{
+    const struct bytes key = round->key;
     struct stored_version stored;
     const int err = stored_read(&replica->machine, key, &stored);
     if (err != Q_OK) {
@@ -302,6 +309,7 @@ bool merging_foresee_version(struct leaderless_replica *replica,
     }
     struct version newest = stored.record.version;
     bool is_merged = stored.record.is_merged;
+    bool is_same = is_same_write(round, newest.is_tombstone, stored.record.value);
     stored_release(&replica->machine, &stored);
     struct leaderless_record record;
     raft_index at = replica->machine.meta.applied_index;
@@ -309,6 +317,7 @@ bool merging_foresee_version(struct leaderless_replica *replica,
         is_merged = record.is_merged;
         if (version_replaces(&newest, &record.version, leaderless_replica_vector(replica))) {
             newest = record.version;
+            is_same = is_same_write(round, newest.is_tombstone, record.value);
         }
     }
     if (is_merged) {
@@ -316,12 +325,17 @@ bool merging_foresee_version(struct leaderless_replica *replica,
         if (!foresee(replica, key, &held)) {
             return false;
         }
+        struct reader r = reader_of(held.bytes);
+        struct cell first;
+        is_same = cells_next(&r, &first) && first.kind == CELL_TEXT &&
+                  is_same_write(round, first.is_gone, first.text);
         newest = cells_text_version(&held);
         newest.dot.hlc += newest.dot.hlc == 0; /* Without a SET or DEL, it exists all the same. */
         newest.had_value = true;               /* Cells do not record it. */
         cells_describe(&held, &newest);
     }
     *out_version = newest;
+    *out_is_same = is_same;
     return true;
 }
 

@@ -40,11 +40,13 @@ struct merging_stored {
     size_t size; /* Of the value. */
 };
 struct merging_stored merging_stored_of(struct leaderless_replica *replica, struct bytes key);
-/* The key's version once the log is applied. Of a merged value, dot and stamp are those of its last
- * SET or DEL. False if the storage failed. */
+/* The version of the round's key once the log is applied. Of a merged value, dot and stamp are
+ * those of its last SET or DEL. `out_is_same`: that write did what the round asks for. False if the
+ * storage failed. */
 bool merging_foresee_version(struct leaderless_replica *replica,
-                             struct bytes key,
-                             struct version *out_version);
+                             const struct round *round,
+                             struct version *out_version,
+                             bool *out_is_same);
 /* Another replica's record, or its head with a key, has a write that neither the state nor the log
  * has. */
 bool merging_is_news(struct leaderless_replica *replica, const struct leaderless_record *record);

@@ -57,11 +57,16 @@ hlc_time round_copy_time(const struct round *round)
 bool round_admit_copy(struct round *round, struct leaderless_replica *replica, hlc_time time)
 {
     struct version current;
-    if (!merging_foresee_version(replica, round->key, &current)) {
+    bool is_same = false;
+    if (!merging_foresee_version(replica, round, &current, &is_same)) {
         round_refuse(round, "ERR", "the storage failed");
         return false;
     }
     const int order = dot_compare(round->copy.stamp, version_stamp(&current));
+    if (order == 0 && round->copy.kind == COPY_ORDERED && !is_same) {
+        round_refuse(round, "ERR", "another write of this key has that stamp; nothing was done");
+        return false;
+    }
     round->is_superseded = order <= 0;
     round->has_replaced = order == 0 ? current.had_value : !version_is_gone(&current, time);
     if (order == 0 && end_if_applied(round, replica)) {

@@ -409,6 +409,21 @@ TEST(a_read_of_cells_names_the_version_that_the_write_returned)
     close_cluster();
 }
 
+/* As Q.WITH STAMP at the second replica. Without a value, it is a DEL. */
+static void begin_with_stamp(struct dot stamp, const char *value)
+{
+    const struct bytes args[] = {bytes_of_text("k"), bytes_of_text(value != NULL ? value : "")};
+    struct request request = {.op = value != NULL ? OP_SET : OP_DEL,
+                              .level = LEVEL_ONE,
+                              .keyspace = loose,
+                              .args = args,
+                              .arg_count = value != NULL ? 2 : 1};
+    write_copy_encode(&(struct write_copy){.kind = COPY_ORDERED, .stamp = stamp}, &request);
+    client.request.retry = &SAME_LEVEL;
+    began_ms = world.now_ms;
+    answer_ask(&world, replicas[1], &client, request, 1000);
+}
+
 /* The stable time passes the deletion meanwhile. */
 TEST(a_late_copy_meets_the_tombstone_or_is_refused)
 {
@@ -416,19 +431,37 @@ TEST(a_late_copy_meets_the_tombstone_or_is_refused)
         open_cluster();
         begin_write(LEVEL_QUORUM, &SAME_LEVEL);
         REQUIRE(ends_with("OK"));
-        const struct write_copy copy = {.kind = COPY_ORDERED, .stamp = client.request.version};
+        const struct dot stamp = client.request.version;
         delete_at(replicas[0]);
         world_run_for(&world, late_ms);
         const bool is_in_time = late_ms < WRITE_COPY_WINDOW_MS;
         EXPECT(loose_holds(replicas[1], LEVEL_ONE, "k", NULL) &&
                (answer.request.version.hlc != 0) == is_in_time);
-        const struct bytes args[] = {bytes_of_text("k"), bytes_of_text(VALUE)};
-        struct request request = {
-            .op = OP_SET, .level = LEVEL_ONE, .keyspace = loose, .args = args, .arg_count = 2};
-        write_copy_encode(&copy, &request);
-        answer_ask(&world, replicas[1], &client, request, 1000);
-        answer_wait(&world, &client);
-        EXPECT(answer_starts(&client, is_in_time ? "OK" : "TRYAGAIN") && converges_to(NULL));
+        begin_with_stamp(stamp, VALUE);
+        EXPECT(ends_with(is_in_time ? "OK" : "TRYAGAIN") && converges_to(NULL));
+        close_cluster();
+    }
+}
+
+/* The first write is a plain value or cells, and applied or only logged. */
+TEST(a_stamp_is_refused_for_another_write_of_its_key)
+{
+    for (int kind = 0; kind < 4; kind++) {
+        open_cluster();
+        REQUIRE(kind < 2 || loose_run(replicas[0], OP_SADD, LEVEL_ALL, "s", "m")->integer == 1);
+        loose_set(replicas[1], LEVEL_ALL, "other", "x");
+        const struct dot stamp = answer.request.version;
+        world.places[replicas[1]].disk_holds = kind % 2 == 1;
+        begin_with_stamp(stamp, VALUE);
+        world_run_for(&world, 20);
+        router_cancel(loose_node(replicas[1])->router, &client.request);
+        begin_with_stamp(stamp, "another value");
+        EXPECT(ends_with("ERR another write") && client.request.refused);
+        begin_with_stamp(stamp, NULL);
+        EXPECT(ends_with("ERR another write"));
+        world.places[replicas[1]].disk_holds = false;
+        begin_with_stamp(stamp, VALUE);
+        EXPECT(ends_with("OK") && converges_to(VALUE));
         close_cluster();
     }
 }
@@ -514,6 +547,7 @@ TEST_MAIN(CASE(a_read_goes_to_another_replica_and_the_next_one_does_not_wait),
           CASE(a_write_that_was_deleted_at_a_cut_off_replica_does_not_return),
           CASE(a_read_of_cells_names_the_version_that_the_write_returned),
           CASE(a_late_copy_meets_the_tombstone_or_is_refused),
+          CASE(a_stamp_is_refused_for_another_write_of_its_key),
           CASE(a_write_follows_an_earlier_one_from_a_faster_clock),
           CASE(a_deletion_that_finds_no_key_spares_a_concurrent_write),
           CASE(a_write_that_a_killed_replica_may_hold_is_never_reported_as_refused),
