@@ -172,8 +172,11 @@ def foreign_values():
 @case("of many who write one key at once, one is told that it did")
 def one_writer():
     with concurrent.futures.ThreadPoolExecutor(24) as pool:
-        answers = list(pool.map(lambda i: manager.write(f"race{i % 4}", i), range(48)))
-    equal(sorted(answers), [200] * 4 + [409] * 44)
+        replies = list(pool.map(lambda body: manager.ask("POST", "/write", body),
+                                ({"key": f"race{i % 4}", "value": i} for i in range(48))))
+    answers = [status for status, _ in replies]
+    equal(sorted(answers), [200] * 4 + [409] * 44,
+          f"unexpected: {[body for status, body in replies if status not in (200, 409)]}")
     for key in range(4):
         equal(answers[manager.read(f"race{key}")], 200, "the value is the winner's")
 
