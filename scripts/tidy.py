@@ -12,6 +12,8 @@ import re
 import sys
 import tempfile
 
+import draw_order
+
 LINE_MAX = 100
 FUNCTION_MAX = 70
 SOURCE_MAX = 800
@@ -343,6 +345,14 @@ def check_node_calls(texts):
                        f"{call.group(1)} is in {home}: report an event (node/events.c)")
 
 
+def check_draws(texts):
+    """A seed must give the same run with every compiler."""
+    sources = {name: blank(text) for name, text in texts.items()
+               if name.endswith((".c", ".h")) and room_of(name)}
+    for name, number in draw_order.find(sources):
+        yield name, number, "draw-order", "the compiler orders these draws: use a statement each"
+
+
 def check_tree(root):
     texts = {}
     for name, path in files_of(root):
@@ -351,11 +361,14 @@ def check_tree(root):
             yield name, number, rule, advice
     yield from check_marks(texts)
     yield from check_node_calls(texts)
+    yield from check_draws(texts)
 
 
 HEADER = "/* A header of the self-test. */\n"
 MARKS = '#define Q_MARK_MAP(X) \\\n    X(A, "text")\n'
 LONG_FUNCTION = "int long_one(void)\n{\n" + "    f();\n" * FUNCTION_MAX + "}\n"
+DRAWS = ("static int pick(void)\n{\n    return prng_next(p);\n}\n\n"
+         "void f(void)\n{\n    %s\n}\n")
 # rule -> files that break it and nothing else. Several trees where a rule has several sides.
 PLANTS = [
     ("line-end", {"src/core/a.c": "int a;\r\nint b;\n"}, ["line-end", "trailing-space"]),
@@ -415,6 +428,12 @@ PLANTS = [
                     "src/core/a.c": "/* Q_MARK(A); */\n"}, None),
     ("mark-place", {"src/base/mark_rows.h": HEADER + MARKS, "src/core/a.c": "Q_MARK(A);\n",
                     "src/node/a.c": "Q_MARK_IF(A, b);\n"}, None),
+    ("draw-order", {"sim/arguments.c": DRAWS % "g(prng_next(p), a ? 0 : h(pick()));"}, None),
+    ("draw-order", {"sim/operands.c": DRAWS % "if (a) { b = pick() * pick(); }"}, None),
+    ("draw-order", {"sim/initialiser.c": DRAWS % "a = (struct b){pick(), {pick()}};"}, None),
+    ("draw-order", {"sim/assignment.c": DRAWS % "a[pick()] += b ? pick() : 0;"}, None),
+    ("draw-order", {"src/core/a.c": DRAWS % "g(other(), pick());",
+                    "src/base/b.c": "int other(void)\n{\n    prng_next(p);\n}\n"}, None),
 ]
 CLEAN = {
     "src/core/raft/a.c": '#include "core/raft/a.h"\n\n#include "base/bytes.h"\n\n'
@@ -426,6 +445,8 @@ CLEAN = {
     "src/node/a.c": '#include "store/engine.h"\n\nint b = a->time(1);\n',
     "src/node/long.c": LONG_FUNCTION.replace("    f();\n", "", 3),
     "sim/a.c": '#include "sim/world/world.h"\n',
+    "sim/draws.c": DRAWS % "if (pick() && pick()) { a = pick() ? pick() : pick(pick()); } pick();",
+    "sim/no_draws.c": DRAWS.replace("prng_next", "count") % "g(pick(), pick());",
     "src/base/mark_rows.h": HEADER + MARKS,
     "src/core/mark.c": "Q_MARK_IF(A, b);\n",
     "docs/a.md": "[This](a.md), [that](../src/wire/http.c#l1), [web](https://quorate.example/).\n",

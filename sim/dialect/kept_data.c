@@ -78,7 +78,8 @@ static void read_key(struct testbed *bed, const struct node *node, uint32_t key)
 void kept_data_read(struct testbed *bed, node_id place)
 {
     const struct ward_storage *storage = &bed->hosts[place].storage;
-    struct ward_storage copy = {disk_copy(storage->disk), sim_engine_copy(storage->engine)};
+    struct ward_storage copy = {.disk = disk_copy(storage->disk)};
+    copy.engine = sim_engine_copy(storage->engine);
     disk_boot(copy.disk);
     sim_engine_power_on(copy.engine);
     const struct rescue_disk disk = {disk_files(copy.disk), copy.engine,

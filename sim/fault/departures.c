@@ -279,8 +279,8 @@ static bool prepare(struct scenario *scenario)
                      .level = CLUSTER_LEVEL_CAUSAL,
                      .floor = CLUSTER_LEVEL_ONE,
                      .replication = (uint8_t)prng_between(&scenario->prng, 2, 3),
-                     .shard_count = (uint16_t)prng_between(&scenario->prng, 1, 3),
                      .value_size_max = VALUE_SIZE_DEFAULT}};
+    command.keyspace.shard_count = (uint16_t)prng_between(&scenario->prng, 1, 3);
     const int err = cluster_name_set(&command.keyspace.name, bytes_of_text(KEYSPACE));
     Q_CHECK(err == Q_OK);
     (void)change_map(scenario, &command); /* Without the keyspace nothing comes to rest. */

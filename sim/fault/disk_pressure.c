@@ -267,7 +267,8 @@ static void disturb(struct scenario *scenario)
     }
     for (int i = 0; i < 30 && goes_on(scenario); i++) {
         const node_id victim = any_node(scenario);
-        (void)attempt(scenario, prng_chance(prng, 3, 4) ? OP_SET : OP_GET, prng_below(prng, KEYS));
+        const size_t key = prng_below(prng, KEYS);
+        (void)attempt(scenario, prng_chance(prng, 3, 4) ? OP_SET : OP_GET, key);
         run_for(scenario, prng_below(prng, 30));
         if (prng_chance(prng, 1, 15)) {
             scenario->machines[victim].stalled_until_ms =
@@ -396,11 +397,10 @@ uint64_t disk_pressure_run(uint64_t seed, struct violation *violation)
                                    .parked_max = 100};
     for (node_id id = 1; id <= scenario->count; id++) {
         (void)snprintf(options.addresses[id - 1], NODE_ADDRESS_SIZE_MAX, "10.0.0.%u:7482", id);
-        scenario->machines[id] =
-            (struct machine_disk){.disk = disk_new(prng_next(&scenario->prng)),
-                                  .engine = sim_engine_new(prng_next(&scenario->prng), 0, 3, 0),
-                                  .ward = &scenario->ward,
-                                  .free = 2 * RESERVE};
+        scenario->machines[id] = (struct machine_disk){.disk = disk_new(prng_next(&scenario->prng)),
+                                                       .ward = &scenario->ward,
+                                                       .free = 2 * RESERVE};
+        scenario->machines[id].engine = sim_engine_new(prng_next(&scenario->prng), 0, 3, 0);
     }
     for (size_t key = 0; key < KEYS; key++) {
         scenario->keys[key].is_known = true;

@@ -369,9 +369,10 @@ static void disturb(struct scenario *scenario)
     case 2: bring_old_disk_back(scenario, id); break;
     case 3: scenario->ward.loss_percent = (uint32_t)prng_below(prng, 30); break;
     case 4: ward_release(&scenario->ward, id); break;
-    default:
-        scenario->ward.places[id].delayed_until_ms[any_place(scenario)] =
-            scenario->ward.now_ms + prng_below(prng, 1000);
+    default: {
+        const uint64_t until_ms = scenario->ward.now_ms + prng_below(prng, 1000);
+        scenario->ward.places[id].delayed_until_ms[any_place(scenario)] = until_ms;
+    }
     }
     start(scenario, id);
     run_for(scenario, prng_below(prng, 400));

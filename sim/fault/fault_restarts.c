@@ -150,12 +150,18 @@ static uint64_t draw_short(struct world *world)
     return prng_between(&world->prng, 10, 500) * MILLISECOND;
 }
 
+static void crash_briefly(struct host *host)
+{
+    const uint64_t down_us = draw_short(host->world);
+    host_crash(host, prng_chance(&host->world->prng, 1, 3), down_us);
+}
+
 void faults_loop_crashes(struct host *host, uint32_t times)
 {
     struct world *world = host->world;
     host->crashes_left = times;
     world_trace(world, "node %u will die soon after each start, %u times", host->id, times);
-    host_crash(host, prng_chance(&world->prng, 1, 3), draw_short(world));
+    crash_briefly(host);
 }
 
 void fault_crash_loop(struct world *world)
@@ -204,6 +210,6 @@ void fault_crash_loop_end(struct world *world, uint64_t what)
     struct host *host = unpack(world, what);
     if (host != NULL && host->crashes_left > 0) {
         count_crash(host);
-        host_crash(host, prng_chance(&world->prng, 1, 3), draw_short(world));
+        crash_briefly(host);
     }
 }

@@ -5,6 +5,7 @@
 #include "base/prng.h"
 #include "db/reply.h"
 #include "sim/world/clock.h"
+#include "sim/world/draw.h"
 #include "sim/world/ward_storage.h"
 
 #include <string.h>
@@ -128,7 +129,7 @@ static void move_some(struct scenario *scenario, uint8_t network)
     for (node_id id = 1; id <= scenario->count && !scenario->violation->found; id++) {
         if (ward_node(&scenario->ward, id) == NULL) {
             start(scenario, id);
-            run_for(scenario, prng_below(prng, 2) * prng_below(prng, 2500));
+            run_for(scenario, draw_below_or_zero(prng, 2500));
         }
     }
     const node_id victim = (node_id)prng_between(prng, 1, scenario->count);

@@ -11,6 +11,7 @@
 #include "sim/check/one_cluster.h"
 #include "sim/fault/awaited_call.h"
 #include "sim/world/clock.h"
+#include "sim/world/draw.h"
 #include "sim/world/engine.h"
 #include "sim/world/ward_storage.h"
 
@@ -255,7 +256,7 @@ static void wipe_founders(struct scenario *scenario)
 
 static void play_restart(struct scenario *scenario)
 {
-    const uint64_t gap_ms = prng_below(&scenario->prng, 2) * prng_below(&scenario->prng, 400);
+    const uint64_t gap_ms = draw_below_or_zero(&scenario->prng, 400);
     wipe_founders(scenario);
     for (node_id id = 1; id <= scenario->founders; id++) {
         restart(scenario, id);

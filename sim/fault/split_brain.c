@@ -4,6 +4,7 @@
 #include "base/os/heap.h"
 #include "base/prng.h"
 #include "sim/world/clock.h"
+#include "sim/world/draw.h"
 #include "sim/world/ward_storage.h"
 
 #include <stdio.h>
@@ -170,7 +171,7 @@ static void play(struct scenario *scenario)
         scenario->ward.places[survivor].paused_until_ms =
             scenario->ward.now_ms + prng_below(prng, 2) * OBSERVE_MS;
     }
-    const uint64_t gap_ms = prng_below(prng, 2) * prng_below(prng, 1000);
+    const uint64_t gap_ms = draw_below_or_zero(prng, 1000);
     for (node_id id = 1; id <= scenario->count; id++) {
         if (id != survivor && ward_node(&scenario->ward, id) == NULL) {
             start(scenario, id);

@@ -12,8 +12,8 @@ void failures_plan(struct session *session)
     for (size_t i = 0; i < FAILURES_MAX; i++) {
         session->failures[i] = (struct failure){
             .is_pending = i < count,
-            .after_changes = fleet->map_changes + prng_between(&fleet->prng, 1, CHANGES_MAX),
-            .latest_ms = fleet->ward.now_ms + prng_below(&fleet->prng, DELAY_MS)};
+            .after_changes = fleet->map_changes + prng_between(&fleet->prng, 1, CHANGES_MAX)};
+        session->failures[i].latest_ms = fleet->ward.now_ms + prng_below(&fleet->prng, DELAY_MS);
     }
 }
 

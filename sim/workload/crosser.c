@@ -171,6 +171,13 @@ static void say_audit(struct actor *actor)
 }
 
 /* In MULTI, lookups of absent members make the coordinator prefetch pages. */
+static void say_rename(struct actor *actor)
+{
+    const unsigned long long name = prng_next(&actor->prng);
+    actor_say(actor, "EVAL %s 1 xs%u %d n%llu", RENAME_SCRIPT,
+              (unsigned)prng_below(&actor->prng, 3), SET_SIZE, name);
+}
+
 static void say_count(struct actor *actor)
 {
     if (actor->number % 2 == 0) {
@@ -230,11 +237,7 @@ static void act(struct actor *actor)
     case CROSSING_PLAIN: say_plain(actor, crosser); return;
     case CROSSING_TRANSFER: say_transfer(actor); return;
     case CROSSING_AUDIT: say_audit(actor); return;
-    case CROSSING_RENAME:
-        actor_say(actor, "EVAL %s 1 xs%u %d n%llu", RENAME_SCRIPT,
-                  (unsigned)prng_below(&actor->prng, 3), SET_SIZE,
-                  (unsigned long long)prng_next(&actor->prng));
-        return;
+    case CROSSING_RENAME: say_rename(actor); return;
     case CROSSING_COUNT_SET: say_count(actor); return;
     }
 }
@@ -381,8 +384,9 @@ static void stir_a_crosser(struct actor *pauser)
 {
     const struct world *world = pauser->world;
     if (world->phase == PHASE_FIRE) {
+        const uint64_t delay_us = prng_below(&pauser->prng, STIR_US);
         actor_wake_after(pauser - prng_between(&pauser->prng, 1, world->options.crosser_count),
-                         prng_below(&pauser->prng, STIR_US));
+                         delay_us);
     }
 }
 

@@ -52,9 +52,9 @@ static void send_call(struct actor *actor)
 {
     if (actor_has_version_3(actor)) {
         actor->world->functions.expected = actor->world->functions.acknowledged;
+        const unsigned tag = (unsigned)prng_below(&actor->prng, 8);
         actor_say(actor, "%s number 1 {f%u}",
-                  prng_chance(&actor->prng, 1, 2) ? "FCALL" : "FCALL_RO",
-                  (unsigned)prng_below(&actor->prng, 8));
+                  prng_chance(&actor->prng, 1, 2) ? "FCALL" : "FCALL_RO", tag);
     }
 }
 

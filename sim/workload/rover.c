@@ -111,16 +111,17 @@ static void make_keyspace(struct rover *rover)
     struct cluster_command command = {
         .kind = CLUSTER_COMMAND_CREATE,
         .made_for = map->version,
-        .keyspace = {
-            .number = ROVER_KEYSPACE,
-            .engine = CLUSTER_ENGINE_LEADERLESS,
-            .keeps_siblings = !world->options.rover_strings && prng_chance(&rover->prng, 1, 4),
-            .placement = CLUSTER_PLACEMENT_SLOTS,
-            .level = CLUSTER_LEVEL_CAUSAL,
-            .floor = CLUSTER_LEVEL_ONE,
-            .replication = draw_replication(rover),
-            .shard_count = (uint16_t)prng_between(&rover->prng, 1, world->options.strands ? 1 : 3),
-            .value_size_max = world->options.rover_hash ? 4096 : 1024}};
+        .keyspace = {.number = ROVER_KEYSPACE,
+                     .engine = CLUSTER_ENGINE_LEADERLESS,
+                     .keeps_siblings =
+                         !world->options.rover_strings && prng_chance(&rover->prng, 1, 4),
+                     .placement = CLUSTER_PLACEMENT_SLOTS,
+                     .level = CLUSTER_LEVEL_CAUSAL,
+                     .floor = CLUSTER_LEVEL_ONE,
+                     .value_size_max = world->options.rover_hash ? 4096 : 1024}};
+    command.keyspace.replication = draw_replication(rover);
+    command.keyspace.shard_count =
+        (uint16_t)prng_between(&rover->prng, 1, world->options.strands ? 1 : 3);
     (void)cluster_name_set(&command.keyspace.name, bytes_of_text("rovers"));
     world->roving.is_changing = true;
     world->roving.change = (struct map_change){.done = answered_change, .owner = world};
@@ -210,8 +211,8 @@ static bool draw_merging(struct rover *rover)
         return false;
     }
     *ask = (struct merged_ask){.deed = (enum merged_deed)prng_below(&rover->prng, 5),
-                               .level = (enum causal_level)prng_below(&rover->prng, 4),
                                .client = rover->number};
+    ask->level = (enum causal_level)prng_below(&rover->prng, 4);
     if (is_hash && ask->deed < MERGED_SADD && prng_chance(&rover->prng, 1, 2)) {
         /* Writes of one field have to meet each other, and be read before the next one. */
         ask->deed = ask->deed == MERGED_INCR ? MERGED_SADD : MERGED_SMEMBERS;
@@ -353,8 +354,8 @@ static void draw_deed(struct rover *rover)
         .client = closes ? CAUSAL_CLIENTS_MAX - 1 : rover->number,
         .key = closes ? world->roving.closed : draw_key(rover),
         .node = rover->host,
-        .level = closes ? CAUSAL_QUORUM : (enum causal_level)prng_below(&rover->prng, 4),
     };
+    rover->ask.level = closes ? CAUSAL_QUORUM : (enum causal_level)prng_below(&rover->prng, 4);
     if (reads_on) {
         rover->ask.level = is_ordered(rover) ? CAUSAL_QUORUM : CAUSAL_CAUSAL;
     }

@@ -212,8 +212,9 @@ static void start(void *context, struct fetch *fetch)
     const bool is_ill = world->now_us < host->slow_until_us ||
                         world->now_us < host->hung_until_us ||
                         (world->phase == PHASE_FIRE && prng_chance(&world->prng, 1, 12));
-    const uint64_t takes_us = draw_exponential(&world->prng, FETCH_MEAN_US) *
-                              (is_ill ? prng_between(&world->prng, 1, FETCH_SLOW_FACTOR) : 1);
+    const uint64_t usual_us = draw_exponential(&world->prng, FETCH_MEAN_US);
+    const uint64_t takes_us =
+        usual_us * (is_ill ? prng_between(&world->prng, 1, FETCH_SLOW_FACTOR) : 1);
     if (fetch->run != NULL) {
         start_slice(cold, fetch, takes_us);
     }

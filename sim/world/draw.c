@@ -7,6 +7,12 @@ bool draw_ppm(struct prng *prng, uint32_t ppm)
     return ppm > 0 && prng_chance(prng, ppm, 1000000);
 }
 
+uint64_t draw_below_or_zero(struct prng *prng, uint64_t bound)
+{
+    const uint64_t factor = prng_below(prng, 2);
+    return factor * prng_below(prng, bound);
+}
+
 uint64_t draw_exponential(struct prng *prng, uint64_t mean)
 {
     if (mean == 0) {

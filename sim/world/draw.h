@@ -6,6 +6,8 @@
 
 /* True with probability ppm / 1,000,000. */
 bool draw_ppm(struct prng *prng, uint32_t ppm);
+/* 0 in half the cases, and otherwise uniform below `bound`. */
+uint64_t draw_below_or_zero(struct prng *prng, uint64_t bound);
 /* Roughly exponential with this mean; 0 for mean 0. At most about 45 times the mean. */
 uint64_t draw_exponential(struct prng *prng, uint64_t mean);
 /* Uniform over the orders of magnitude between low and high, 0 < low <= high: faults that matter

@@ -81,10 +81,10 @@ static void build_classes(struct filler *f, size_t spare_count)
     prng_init(&prng, SEED);
     for (size_t i = 0; i < spare_count; i++) {
         if (i == 0 || f->spares[i].size != f->spares[i - 1].size) {
-            f->classes[f->class_count++] =
-                (struct size_class){.size = f->spares[i].size,
-                                    .first = i,
-                                    .mark = {prng_next(&prng), prng_next(&prng)}};
+            struct size_class *class = &f->classes[f->class_count++];
+            *class = (struct size_class){.size = f->spares[i].size, .first = i};
+            class->mark[0] = prng_next(&prng);
+            class->mark[1] = prng_next(&prng);
         }
         f->classes[f->class_count - 1].count++;
     }

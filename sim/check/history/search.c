@@ -352,8 +352,9 @@ static void build_steps(struct search *search, const struct zones *zones)
         const bool absent = o->absent || (o->kind == HISTORY_RANGE && o->result.size == 0);
         *s = (struct step){.deed = deed,
                            .argument = values_number(&search->values, o->argument),
-                           .block = zones->block_of[i],
-                           .mark = {prng_next(&prng), prng_next(&prng)}};
+                           .block = zones->block_of[i]};
+        s->mark[0] = prng_next(&prng);
+        s->mark[1] = prng_next(&prng);
         if (o->kind == HISTORY_CAS || o->kind == HISTORY_EXPIRY) {
             s->expected = values_number(&search->values, o->expected);
         }
