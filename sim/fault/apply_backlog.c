@@ -11,7 +11,6 @@
 #include "sim/world/ward_storage.h"
 
 #define CHECKER     "ready"
-#define ONE_SEED_IN 12
 #define NODES       4
 #define GROUP       CLUSTER_GROUP_FIRST
 #define WRITERS     16
@@ -356,11 +355,11 @@ static void form(struct scenario *scenario)
     options.prefer_after_ms = (uint32_t)prng_between(&scenario->prng, 1000, 3000);
     options.quiet_after_ms = prng_chance(&scenario->prng, 1, 2) ? 300 : 0;
     ward_init(&scenario->ward, &options, SIM_WALL_BASE_MS);
+    ward_list_addresses(&scenario->ward);
     scenario->ward.is_event_driven = true;
     scenario->ward.redial_ms = 50;
     const uint64_t latency_ms = prng_below(&scenario->prng, 20);
     for (node_id id = 1; id <= NODES; id++) {
-        ward_address(&scenario->ward, id, scenario->ward.options.addresses[id - 1]);
         scenario->ward.places[id].latency_ms = latency_ms;
     }
     for (node_id id = 1; id <= NODES; id++) {
@@ -405,13 +404,4 @@ void apply_backlog_run(uint64_t seed, struct violation *violation)
     }
     ward_deinit(&scenario->ward);
     heap_free(scenario);
-}
-
-void apply_backlog_judge(uint64_t seed, struct violation *violation)
-{
-    struct prng prng;
-    prng_init(&prng, seed ^ UINT64_C(0x5245414459000001));
-    if (prng_chance(&prng, 1, ONE_SEED_IN)) {
-        apply_backlog_run(seed, violation);
-    }
 }

@@ -13,7 +13,5 @@
 
 /* Runs the scenario of that seed. */
 void apply_backlog_run(uint64_t seed, struct violation *violation);
-/* Runs it for some seeds. */
-void apply_backlog_judge(uint64_t seed, struct violation *violation);
 
 #endif

@@ -8,12 +8,9 @@
 #include "sim/world/clock.h"
 #include "sim/world/ward_storage.h"
 
-#include <stdio.h>
-
 #define CHECKER     "departures"
 #define KEYSPACE    "idle"
 #define KEY         "key"
-#define ONE_SEED_IN 8
 #define NODES       4
 #define PATIENCE_MS 60000
 /* Long enough for all writes to become stable, and for the nodes to fall silent. */
@@ -310,29 +307,11 @@ void departures_run(uint64_t seed, struct violation *violation)
     options.dead_after_ms = loses_a_write ? IDLE_MS : PATIENCE_MS;
     options.own_replica_ms = prng_chance(&scenario->prng, 3, 4) ? 100 : 0;
     options.seed = prng_next(&scenario->prng);
-    for (node_id id = 1; id <= NODES; id++) {
-        (void)snprintf(options.addresses[id - 1], NODE_ADDRESS_SIZE_MAX, "10.0.0.%u:7482", id);
-    }
     ward_init(&scenario->ward, &options, SIM_WALL_BASE_MS);
-    for (node_id id = 1; id <= NODES; id++) {
-        power_on(scenario, id);
-    }
+    ward_power_on_all(&scenario->ward, scenario->storages, &scenario->prng, violation, CHECKER);
     if (prepare(scenario)) {
         (loses_a_write ? lose_a_write : miss_the_drop)(scenario);
     }
-    for (node_id id = 1; id <= NODES; id++) {
-        power_off(scenario, id);
-        ward_storage_deinit(&scenario->storages[id]);
-    }
-    ward_deinit(&scenario->ward);
+    ward_tear_down(&scenario->ward, scenario->storages);
     heap_free(scenario);
-}
-
-void departures_judge(uint64_t seed, struct violation *violation)
-{
-    struct prng prng;
-    prng_init(&prng, seed ^ UINT64_C(0x4445504152540001));
-    if (prng_chance(&prng, 1, ONE_SEED_IN)) {
-        departures_run(seed, violation);
-    }
 }

@@ -11,10 +11,7 @@
 #include "sim/world/engine.h"
 #include "sim/world/ward.h"
 
-#include <stdio.h>
-
 #define CHECKER     "disk_pressure"
-#define ONE_SEED_IN 8
 #define ROUNDS      3
 #define KEYS        6 /* The odd ones are in the leaderless keyspace. */
 #define VALUE_SIZE  3000
@@ -396,7 +393,6 @@ uint64_t disk_pressure_run(uint64_t seed, struct violation *violation)
                                    .wal_segment_size = SEGMENT_SIZE,
                                    .parked_max = 100};
     for (node_id id = 1; id <= scenario->count; id++) {
-        (void)snprintf(options.addresses[id - 1], NODE_ADDRESS_SIZE_MAX, "10.0.0.%u:7482", id);
         scenario->machines[id] = (struct machine_disk){.disk = disk_new(prng_next(&scenario->prng)),
                                                        .ward = &scenario->ward,
                                                        .free = 2 * RESERVE};
@@ -406,6 +402,7 @@ uint64_t disk_pressure_run(uint64_t seed, struct violation *violation)
         scenario->keys[key].is_known = true;
     }
     ward_init(&scenario->ward, &options, SIM_WALL_BASE_MS);
+    ward_list_addresses(&scenario->ward);
     play(scenario);
     ward_deinit(&scenario->ward);
     for (node_id id = 1; id <= scenario->count; id++) {
@@ -415,13 +412,4 @@ uint64_t disk_pressure_run(uint64_t seed, struct violation *violation)
     const uint64_t refusals = scenario->refusals;
     heap_free(scenario);
     return refusals;
-}
-
-void disk_pressure_judge(uint64_t seed, struct violation *violation)
-{
-    struct prng prng;
-    prng_init(&prng, seed ^ UINT64_C(0x4449534B00000001));
-    if (prng_chance(&prng, 1, ONE_SEED_IN)) {
-        (void)disk_pressure_run(seed, violation); /* Whether any was refused is chance. */
-    }
 }

@@ -13,7 +13,5 @@
 
 /* Runs the scenario of that seed. Returns how many writes were refused for want of space. */
 uint64_t disk_pressure_run(uint64_t seed, struct violation *violation);
-/* Runs it for some seeds. */
-void disk_pressure_judge(uint64_t seed, struct violation *violation);
 
 #endif

@@ -18,7 +18,6 @@
 
 #define CHECKER        "empty_restarts"
 #define KEYSPACE       "dialect"
-#define ONE_SEED_IN    8
 #define ROUNDS         2
 #define KEYS_PER_ROUND 8
 #define PATIENCE_MS    60000
@@ -465,7 +464,6 @@ static void set_options(struct scenario *scenario, struct node_options *out)
     for (node_id id = 1; id <= scenario->count; id++) {
         struct own_shard *shard = &out->own.shards[(id - 1) % out->own.keyspace.shard_count];
         shard->places[shard->count++] = (uint8_t)(id - 1);
-        (void)snprintf(out->addresses[id - 1], NODE_ADDRESS_SIZE_MAX, "10.0.0.%u:7482", id);
     }
 }
 
@@ -478,6 +476,7 @@ uint64_t empty_restarts_run(uint64_t seed, struct violation *violation)
     scenario->count = (node_id)prng_between(&scenario->prng, 2, 6);
     set_options(scenario, &options);
     ward_init(&scenario->ward, &options, SIM_WALL_BASE_MS);
+    ward_list_addresses(&scenario->ward);
     for (node_id id = 1; id <= scenario->count; id++) {
         start(scenario, id);
     }
@@ -494,13 +493,4 @@ uint64_t empty_restarts_run(uint64_t seed, struct violation *violation)
     const uint64_t rebuilds = scenario->rebuild_count;
     heap_free(scenario);
     return rebuilds;
-}
-
-void empty_restarts_judge(uint64_t seed, struct violation *violation)
-{
-    struct prng prng;
-    prng_init(&prng, seed ^ UINT64_C(0x454D505459000001));
-    if (prng_chance(&prng, 1, ONE_SEED_IN)) {
-        (void)empty_restarts_run(seed, violation); /* Not every seed needs a rebuild. */
-    }
 }

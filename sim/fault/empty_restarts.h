@@ -19,7 +19,5 @@
 
 /* Runs the scenario of that seed. Returns how often the map was rebuilt. */
 uint64_t empty_restarts_run(uint64_t seed, struct violation *violation);
-/* Runs it for some seeds. */
-void empty_restarts_judge(uint64_t seed, struct violation *violation);
 
 #endif

@@ -10,7 +10,6 @@
 #include "sim/world/ward_storage.h"
 
 #define CHECKER     "large_reads"
-#define ONE_SEED_IN 8
 #define NODES       4
 #define KEYS        4
 #define FRAME_SIZE  1000
@@ -267,29 +266,10 @@ void large_reads_run(uint64_t seed, struct violation *violation)
     options.dead_after_ms = PATIENCE_MS;
     ward_init(&scenario->ward, &options, SIM_WALL_BASE_MS);
     scenario->ward.is_event_driven = true;
-    for (node_id id = 1; id <= NODES; id++) {
-        ward_address(&scenario->ward, id, scenario->ward.options.addresses[id - 1]);
-    }
-    for (node_id id = 1; id <= NODES; id++) {
-        ward_power_on(&scenario->ward, id, &scenario->storages[id], &scenario->prng, violation,
-                      CHECKER);
-    }
+    ward_power_on_all(&scenario->ward, scenario->storages, &scenario->prng, violation, CHECKER);
     for (size_t i = 0; i < sizeof STAGES / sizeof STAGES[0] && !violation->found; i++) {
         STAGES[i](scenario);
     }
-    for (node_id id = 1; id <= NODES; id++) {
-        ward_power_off(&scenario->ward, id, &scenario->storages[id]);
-        ward_storage_deinit(&scenario->storages[id]);
-    }
-    ward_deinit(&scenario->ward);
+    ward_tear_down(&scenario->ward, scenario->storages);
     heap_free(scenario);
-}
-
-void large_reads_judge(uint64_t seed, struct violation *violation)
-{
-    struct prng prng;
-    prng_init(&prng, seed ^ UINT64_C(0x4C41524745000001));
-    if (prng_chance(&prng, 1, ONE_SEED_IN)) {
-        large_reads_run(seed, violation);
-    }
 }

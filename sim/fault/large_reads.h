@@ -12,7 +12,5 @@
 
 /* Runs the scenario of that seed. */
 void large_reads_run(uint64_t seed, struct violation *violation);
-/* Runs it for some seeds. */
-void large_reads_judge(uint64_t seed, struct violation *violation);
 
 #endif

@@ -8,7 +8,6 @@
 #include "sim/world/ward_storage.h"
 
 #define CHECKER        "leader_zones"
-#define ONE_SEED_IN    8
 #define MOST_NODES     5
 #define ZONES          3
 #define WRITE_EVERY_MS 200
@@ -232,9 +231,7 @@ void leader_zones_run(uint64_t seed, struct violation *violation)
     options.quiet_after_ms = prng_chance(&scenario->prng, 1, 2) ? 1000 : 0;
     ward_init(&scenario->ward, &options, SIM_WALL_BASE_MS);
     scenario->ward.is_event_driven = true;
-    for (node_id id = 1; id <= scenario->node_count; id++) {
-        ward_address(&scenario->ward, id, scenario->ward.options.addresses[id - 1]);
-    }
+    ward_list_addresses(&scenario->ward);
     for (node_id id = 1; id <= scenario->node_count; id++) {
         power_on(scenario, id);
     }
@@ -242,19 +239,6 @@ void leader_zones_run(uint64_t seed, struct violation *violation)
     for (size_t i = 0; i < sizeof STAGES / sizeof STAGES[0] && !violation->found; i++) {
         STAGES[i](scenario);
     }
-    for (node_id id = 1; id <= scenario->node_count; id++) {
-        ward_power_off(&scenario->ward, id, &scenario->storages[id]);
-        ward_storage_deinit(&scenario->storages[id]);
-    }
-    ward_deinit(&scenario->ward);
+    ward_tear_down(&scenario->ward, scenario->storages);
     heap_free(scenario);
-}
-
-void leader_zones_judge(uint64_t seed, struct violation *violation)
-{
-    struct prng prng;
-    prng_init(&prng, seed ^ UINT64_C(0x5A4F4E4553000001));
-    if (prng_chance(&prng, 1, ONE_SEED_IN)) {
-        leader_zones_run(seed, violation);
-    }
 }

@@ -13,7 +13,5 @@
 
 /* Runs the scenario of that seed. */
 void leader_zones_run(uint64_t seed, struct violation *violation);
-/* Runs it for some seeds. */
-void leader_zones_judge(uint64_t seed, struct violation *violation);
 
 #endif

@@ -34,9 +34,7 @@ struct call {
 static void start(struct scenario *scenario, node_id id)
 {
     struct ward *ward = &scenario->ward;
-    for (node_id each = 1; each <= scenario->count; each++) {
-        ward_address(ward, each, ward->options.addresses[each - 1]);
-    }
+    ward_list_addresses(ward);
     ward_power_on(ward, id, &scenario->storage[id], &scenario->prng, scenario->violation, CHECKER);
 }
 
@@ -178,10 +176,6 @@ void new_addresses_judge(uint64_t seed, struct violation *violation)
     scenario->prng = prng;
     ward_init(&scenario->ward, &options, SIM_WALL_BASE_MS);
     play(scenario);
-    for (node_id id = 1; id <= scenario->count; id++) {
-        ward_power_off(&scenario->ward, id, &scenario->storage[id]);
-        ward_storage_deinit(&scenario->storage[id]);
-    }
-    ward_deinit(&scenario->ward);
+    ward_tear_down(&scenario->ward, scenario->storage);
     heap_free(scenario);
 }

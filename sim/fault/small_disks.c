@@ -15,10 +15,7 @@
 #include "sim/world/engine.h"
 #include "sim/world/ward_storage.h"
 
-#include <stdio.h>
-
 #define CHECKER     "small_disks"
-#define ONE_SEED_IN 12
 #define KEYS        150
 #define LONE_KEY    0 /* Leaderless; a node with a small disk takes it while it is cut off. */
 #define KEPT_EVERY  7
@@ -403,12 +400,12 @@ static void set_up(struct scenario *scenario)
     options.wal_segment_size = SEGMENT_SIZE;
     options.append_size_max = SEGMENT_SIZE / 2;
     for (node_id id = 1; id <= scenario->count; id++) {
-        (void)snprintf(options.addresses[id - 1], NODE_ADDRESS_SIZE_MAX, "10.0.0.%u:7482", id);
         const uint64_t size =
             id <= scenario->small_count ? prng_between(prng, 290, 480) * KIB : LARGE_DISK;
         scenario->disks[id] = (struct small_disk){.scenario = scenario, .id = id, .size = size};
     }
     ward_init(&scenario->ward, &options, SIM_WALL_BASE_MS);
+    ward_list_addresses(&scenario->ward);
     scenario->ward.redial_ms = 100;
     scenario->ward.is_event_driven = true;
     scenario->drops = drops_new(&scenario->ward, scenario->violation);
@@ -441,13 +438,4 @@ uint64_t small_disks_run(uint64_t seed, struct violation *violation)
     }
     heap_free(scenario);
     return count;
-}
-
-void small_disks_judge(uint64_t seed, struct violation *violation)
-{
-    struct prng prng;
-    prng_init(&prng, seed ^ UINT64_C(0x534D414C4C000001));
-    if (prng_chance(&prng, 1, ONE_SEED_IN)) {
-        (void)small_disks_run(seed, violation); /* Not every run needs a drop. */
-    }
 }

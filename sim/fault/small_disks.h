@@ -12,7 +12,5 @@
 
 /* Runs the scenario of that seed. Returns the number of dropped replicas. */
 uint64_t small_disks_run(uint64_t seed, struct violation *violation);
-/* Runs it for some seeds. */
-void small_disks_judge(uint64_t seed, struct violation *violation);
 
 #endif

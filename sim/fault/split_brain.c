@@ -7,7 +7,6 @@
 #include "sim/world/draw.h"
 #include "sim/world/ward_storage.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #define ONE_SEED_IN 8
@@ -200,11 +199,9 @@ void split_brain_judge(uint64_t seed, struct violation *violation)
     options.address_count = scenario->count;
     options.boots_by_majority = prng_chance(&prng, 3, 4);
     options.rejoin = true;
-    for (node_id id = 1; id <= scenario->count; id++) {
-        (void)snprintf(options.addresses[id - 1], NODE_ADDRESS_SIZE_MAX, "10.0.0.%u:7482", id);
-    }
     scenario->prng = prng;
     ward_init(&scenario->ward, &options, SIM_WALL_BASE_MS);
+    ward_list_addresses(&scenario->ward);
     play(scenario);
     for (node_id id = 1; id <= scenario->count; id++) {
         discard(scenario, id);

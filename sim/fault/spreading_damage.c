@@ -14,7 +14,6 @@
 #include <stdio.h>
 
 #define CHECKER     "spreading_damage"
-#define ONE_SEED_IN 8
 #define NODES       3
 #define PATIENCE_MS 30000
 #define KEY         "{b}key"
@@ -208,30 +207,11 @@ void spreading_damage_run(uint64_t seed, struct violation *violation)
     options.checksum_step_bytes = 100000;
     ward_init(&scenario->ward, &options, SIM_WALL_BASE_MS);
     scenario->ward.is_event_driven = true;
-    for (node_id id = 1; id <= NODES; id++) {
-        ward_address(&scenario->ward, id, scenario->ward.options.addresses[id - 1]);
-    }
-    for (node_id id = 1; id <= NODES; id++) {
-        ward_power_on(&scenario->ward, id, &scenario->storages[id], &scenario->prng, violation,
-                      CHECKER);
-    }
+    ward_power_on_all(&scenario->ward, scenario->storages, &scenario->prng, violation, CHECKER);
     await(scenario, has_formed, "the cluster does not form");
     if (!violation->found) {
         play(scenario);
     }
-    for (node_id id = 1; id <= NODES; id++) {
-        ward_power_off(&scenario->ward, id, &scenario->storages[id]);
-        ward_storage_deinit(&scenario->storages[id]);
-    }
-    ward_deinit(&scenario->ward);
+    ward_tear_down(&scenario->ward, scenario->storages);
     heap_free(scenario);
-}
-
-void spreading_damage_judge(uint64_t seed, struct violation *violation)
-{
-    struct prng prng;
-    prng_init(&prng, seed ^ UINT64_C(0x5350524541440001));
-    if (prng_chance(&prng, 1, ONE_SEED_IN)) {
-        spreading_damage_run(seed, violation);
-    }
 }

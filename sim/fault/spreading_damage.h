@@ -14,7 +14,5 @@
 
 /* Runs the scenario of that seed. */
 void spreading_damage_run(uint64_t seed, struct violation *violation);
-/* Runs it for some seeds. */
-void spreading_damage_judge(uint64_t seed, struct violation *violation);
 
 #endif

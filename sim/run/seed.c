@@ -16,19 +16,56 @@
 #include "sim/operator/operator.h"
 
 #define OPERATOR_ONE_SEED_IN 8
+#define OPERATOR_SALT        UINT64_C(0x4F50455241544F53)
 
-/* Each scenario builds a cluster of its own, for its share of the seeds. */
-static void (*const SCENARIOS[])(uint64_t seed, struct violation *violation) = {
-    split_brain_judge, refounding_judge,    new_addresses_judge, empty_restarts_judge,
-    departures_judge,  disk_pressure_judge, leader_zones_judge,  spreading_damage_judge,
-    large_reads_judge, small_disks_judge,   apply_backlog_judge,
+/* A scenario builds a cluster of its own, for its share of the seeds. */
+struct scenario {
+    uint64_t one_seed_in;
+    uint64_t salt; /* Gives each scenario other seeds. */
+    /* One of these is set. The count of rare events is for the scenario's own test. */
+    void (*run)(uint64_t seed, struct violation *violation);
+    uint64_t (*run_and_count)(uint64_t seed, struct violation *violation);
 };
+
+/* The first three choose their seeds themselves, from the generator that also plans their run. */
+static const struct scenario SCENARIOS[] = {
+    {1, 0, .run = split_brain_judge},
+    {1, 0, .run = refounding_judge},
+    {1, 0, .run = new_addresses_judge},
+    {8, UINT64_C(0x454D505459000001), .run_and_count = empty_restarts_run},
+    {8, UINT64_C(0x4445504152540001), .run = departures_run},
+    {8, UINT64_C(0x4449534B00000001), .run_and_count = disk_pressure_run},
+    {8, UINT64_C(0x5A4F4E4553000001), .run = leader_zones_run},
+    {8, UINT64_C(0x5350524541440001), .run = spreading_damage_run},
+    {8, UINT64_C(0x4C41524745000001), .run = large_reads_run},
+    {12, UINT64_C(0x534D414C4C000001), .run_and_count = small_disks_run},
+    {12, UINT64_C(0x5245414459000001), .run = apply_backlog_run},
+};
+
+static bool is_chosen(uint64_t seed, uint64_t one_seed_in, uint64_t salt)
+{
+    struct prng prng;
+    prng_init(&prng, seed ^ salt);
+    return prng_chance(&prng, 1, one_seed_in);
+}
+
+static void run_scenario(const struct scenario *scenario,
+                         uint64_t seed,
+                         struct violation *violation)
+{
+    if (!is_chosen(seed, scenario->one_seed_in, scenario->salt)) {
+        return;
+    }
+    if (scenario->run != NULL) {
+        scenario->run(seed, violation);
+    } else {
+        (void)scenario->run_and_count(seed, violation); /* A single seed may count none. */
+    }
+}
 
 static void run_operator(const struct sim_options *options, struct violation *violation)
 {
-    struct prng prng;
-    prng_init(&prng, options->seed ^ UINT64_C(0x4F50455241544F53));
-    if (!prng_chance(&prng, 1, OPERATOR_ONE_SEED_IN)) {
+    if (!is_chosen(options->seed, OPERATOR_ONE_SEED_IN, OPERATOR_SALT)) {
         return;
     }
     const struct operator_result result = operator_run(options->seed, options->verbose, violation);
@@ -51,7 +88,7 @@ void seed_run(const struct sim_options *options, struct world_result *out_result
     struct violation *violation = &out_result->violation;
     const size_t live_before = heap_count_live();
     for (size_t i = 0; i < sizeof SCENARIOS / sizeof SCENARIOS[0] && !violation->found; i++) {
-        SCENARIOS[i](options->seed, violation);
+        run_scenario(&SCENARIOS[i], options->seed, violation);
     }
     if (!violation->found) {
         run_operator(options, violation);

@@ -43,6 +43,13 @@ void ward_address(const struct ward *ward, node_id place_id, char out[NODE_ADDRE
                    place_id, ward->peer_port);
 }
 
+void ward_list_addresses(struct ward *ward)
+{
+    for (node_id id = 1; id <= ward->options.address_count; id++) {
+        ward_address(ward, id, ward->options.addresses[id - 1]);
+    }
+}
+
 /* Where that link leads to; NULL when nobody is there. */
 static struct ward_place *find_listener(const struct ward_place *from, node_id link_id)
 {

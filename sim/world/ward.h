@@ -91,6 +91,8 @@ int ward_start(struct ward *ward,
                size_t error_size);
 /* The peer address of that place. */
 void ward_address(const struct ward *ward, node_id place_id, char out[NODE_ADDRESS_SIZE_MAX]);
+/* Lists the current addresses of places 1 to `options.address_count` for the nodes that start. */
+void ward_list_addresses(struct ward *ward);
 /* Kills the node there, if there is one. */
 void ward_stop(struct ward *ward, node_id place_id);
 /* What is parked for that place arrives now, also from nodes that have stopped since. */

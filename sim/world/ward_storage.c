@@ -46,3 +46,24 @@ void ward_power_off(struct ward *ward, node_id place_id, const struct ward_stora
         ward_stop(ward, place_id);
     }
 }
+
+void ward_power_on_all(struct ward *ward,
+                       struct ward_storage *storages,
+                       struct prng *prng,
+                       struct violation *violation,
+                       const char *checker)
+{
+    ward_list_addresses(ward);
+    for (node_id id = 1; id <= ward->options.address_count; id++) {
+        ward_power_on(ward, id, &storages[id], prng, violation, checker);
+    }
+}
+
+void ward_tear_down(struct ward *ward, struct ward_storage *storages)
+{
+    for (node_id id = 1; id <= ward->options.address_count; id++) {
+        ward_power_off(ward, id, &storages[id]);
+        ward_storage_deinit(&storages[id]);
+    }
+    ward_deinit(ward);
+}

@@ -24,5 +24,13 @@ void ward_power_on(struct ward *ward,
                    const char *checker);
 /* The machine loses power, if a node runs there. */
 void ward_power_off(struct ward *ward, node_id place_id, const struct ward_storage *storage);
+/* Lists and powers on places 1 to `options.address_count`. `storages` is indexed by place. */
+void ward_power_on_all(struct ward *ward,
+                       struct ward_storage *storages,
+                       struct prng *prng,
+                       struct violation *violation,
+                       const char *checker);
+/* Powers the same places off, and releases their storage and the ward. */
+void ward_tear_down(struct ward *ward, struct ward_storage *storages);
 
 #endif
