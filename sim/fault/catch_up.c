@@ -33,7 +33,7 @@ static void draw_limits(struct sim_options *out, struct prng *prng)
 
 bool catch_up_is_drawn(uint64_t seed)
 {
-    return seed % 48 == 39; /* No scenario of sim/run/options.c has this remainder. */
+    return seed % 48 == 39; /* No run of sim/run/focused.c has this remainder. */
 }
 
 void catch_up_draw(struct sim_options *out, enum catch_up_mode mode)

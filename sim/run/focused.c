@@ -1,6 +1,8 @@
 #include "sim/run/focused.h"
 
 #include "base/hash.h"
+#include "sim/fault/benign.h"
+#include "sim/run/features.h"
 #include "sim/world/draw.h"
 #include "sim/world/world.h"
 
@@ -58,17 +60,122 @@ static void draw_anti_entropy(struct sim_options *out, struct prng *prng)
     out->fault_interval_us[FAULT_SILENT] = SECOND;
 }
 
+/* Writes of several keys that are repeated while shards split and merge. They can be done in part
+ * only before cluster version 3, so some of these runs begin at version 2. */
+static void make_churning(struct sim_options *out, bool upgrades)
+{
+    out->upgrades = upgrades;
+    out->upgrades_from = 2;
+    out->node_count = 3;
+    out->replication = 3;
+    out->shard_count = 4;
+    out->keys_per_class = 4;
+    out->client_count = 12;
+    out->operation_count = 1500;
+    out->duration_us = 20 * SECOND;
+    out->many_percent = 80;
+    out->steward_every_us = SECOND / 20;
+    out->request_timeout_ms = 300;
+    out->patience_us = 2 * SECOND / 5;
+    out->fault_interval_us[FAULT_KILL] = SECOND;
+    /* Keys move between leaders whose clocks differ, by too little to be outvoted. */
+    out->wall_offset_ms_max = 120;
+}
+
+/* Clocks that step ahead and back while the keys that the step has expired are purged slowly. */
+static void make_rewinding(struct sim_options *out)
+{
+    out->node_count = 3;
+    out->shard_count = 2;
+    out->keys_per_class = 8;
+    out->client_count = 8;
+    out->operation_count = 1500;
+    out->duration_us = 20 * SECOND;
+    out->ttl_max_ms = 20000;
+    out->purge_max = 1;
+    out->filler_size = 16;
+    out->rover_count = 2;
+    out->sync_mean_us = 10000;
+    out->fault_interval_us[FAULT_CLOCK] = SECOND;
+    out->fault_interval_us[FAULT_DISK_SLOW] = 15 * SECOND;
+}
+
+/* Many reads and writes of few keys at leaders that are replaced without knowing it. With other
+ * faults there is seldom a leader for long enough. */
+static void make_deposing(struct sim_options *out)
+{
+    out->node_count = 3;
+    out->client_count = 16;
+    out->operation_count = 4000;
+    out->duration_us = 16 * SECOND;
+    out->patience_us = SECOND / 5;
+    out->switch_percent = 100;
+    out->fault_interval_us[FAULT_STALE_LEADER] = 2 * SECOND;
+}
+
+/* Full queues while connections break: a write in doubt is refused when it is tried again, and a
+ * write to several shards is refused by some of them. */
+static void make_overloaded(struct sim_options *out)
+{
+    out->node_count = 5;
+    out->replication = 3;
+    out->shard_count = 2;
+    out->keys_per_class = 2;
+    out->client_count = 16;
+    out->pipeline_max = 2;
+    out->operation_count = 3000;
+    out->duration_us = 8 * SECOND;
+    out->switch_percent = 100;
+    out->many_percent = 20;
+    out->id_percent = 75;
+    out->parked_max = 8;
+    out->sync_mean_us = 10000;
+    out->fault_interval_us[FAULT_RESET] = SECOND / 50;
+}
+
+/* Only faults and changes that no client should notice (sim/fault/benign.h). */
+static void make_benign(struct sim_options *out, uint64_t seed, enum benign_mode mode)
+{
+    struct prng prng;
+    prng_init(&prng, hash_bytes_seeded(bytes_of_text("benign"), seed));
+    out->benign = mode;
+    out->node_count = (uint32_t)prng_between(&prng, 3, 5);
+    out->replication = 3;
+    out->shard_count = (uint32_t)prng_between(&prng, 1, 3);
+    out->operation_count = 100;
+    out->request_timeout_ms = 3000;
+    out->duration_us = (mode == BENIGN_LINKS ? 90 : 12) * SECOND;
+    out->steward_every_us = mode == BENIGN_CHANGES ? SECOND / 3 : 0;
+    out->joiner_count = mode == BENIGN_CHANGES ? (uint32_t)prng_below(&prng, 2) : 0;
+    out->network.delay_mean_us = draw_log_uniform(&prng, 200, 4000);
+    features_draw_quiet(out, seed);
+}
+
 bool focused_draw(struct sim_options *out)
 {
     struct prng prng;
     prng_init(&prng, hash_bytes_seeded(bytes_of_text("focused"), out->seed));
-    /* Neither options.c nor catch_up.c has a scenario for these remainders. */
+    /* catch_up.c has no scenario for these remainders. */
     switch (out->seed % 48) {
+    case 19: make_churning(out, false); break;
+    case 43: make_churning(out, true); break;
+    case 23: make_deposing(out); break;
+    case 47: make_overloaded(out); break;
+    case 7:
+    case 31: make_benign(out, out->seed, BENIGN_LINKS); return true;
+    case 11:
+    case 35: make_benign(out, out->seed, BENIGN_CHANGES); return true;
+    case 45: make_rewinding(out); return true;
     case 10: draw_repairs(out, &prng); return true;
     case 27: draw_forwarding(out, &prng); return true;
     case 29: draw_anti_entropy(out, &prng); return true;
     default: return false;
     }
+    features_draw_hot_path(out, out->seed);
+    features_draw_pipeliners(out, out->seed);
+    features_draw_commands(out, out->seed);
+    features_draw_crossers(out, out->seed);
+    return true;
 }
 
 void focused_draw_mixed(struct sim_options *out)

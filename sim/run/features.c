@@ -1,0 +1,188 @@
+#include "sim/run/features.h"
+
+#include "base/hash.h"
+#include "core/raft/configuration.h"
+#include "db/machine/meter.h"
+#include "sim/workload/swapper.h"
+#include "sim/workload/teller.h"
+#include "sim/world/draw.h"
+#include "sim/world/world.h"
+
+void features_draw_clients(struct sim_options *out, uint64_t seed)
+{
+    struct prng prng;
+    prng_init(&prng, hash_bytes_seeded(bytes_of_text("clients"), seed));
+    if (prng_chance(&prng, 1, 2)) {
+        out->client_cut_ppm = (uint32_t)draw_log_uniform(&prng, 1000, 100000);
+    }
+    if (prng_chance(&prng, 1, 2)) {
+        out->client_slow_ppm = (uint32_t)draw_log_uniform(&prng, 1000, 100000);
+    }
+    if (prng_chance(&prng, 1, 2)) {
+        out->client_bytes_ppm = (uint32_t)draw_log_uniform(&prng, 1000, 100000);
+    }
+    if (prng_chance(&prng, 1, 2)) {
+        out->idle_connections = (uint32_t)prng_between(&prng, 1, IDLE_MAX);
+    }
+    if (prng_chance(&prng, 1, 2)) {
+        out->teller_count = (uint32_t)prng_between(&prng, 1, TELLERS_MAX);
+    }
+}
+
+void features_draw_rovers(struct sim_options *out, uint64_t seed)
+{
+    struct prng prng;
+    prng_init(&prng, hash_bytes_seeded(bytes_of_text("rovers"), seed));
+    if (prng_chance(&prng, 1, 2)) {
+        out->rover_count = (uint32_t)prng_between(&prng, 1, 4);
+        out->rover_hash = prng_chance(&prng, 1, 2);
+        if (prng_chance(&prng, 1, 2)) {
+            out->cache_every_us = draw_log_uniform(&prng, SECOND / 50, 2 * SECOND);
+        }
+        out->hints = prng_chance(&prng, 1, 2);
+        if (prng_chance(&prng, 2, 3)) {
+            out->contender_count = (uint32_t)prng_between(&prng, 3, CONTENDERS_MAX);
+        }
+        out->page_keys = prng_chance(&prng, 1, 2) ? (uint32_t)prng_between(&prng, 2, 8) : 0;
+    }
+}
+
+void features_draw_functions_and_mover(struct sim_options *out, uint64_t seed)
+{
+    struct prng prng;
+    prng_init(&prng, hash_bytes_seeded(bytes_of_text("functions"), seed));
+    out->functions = prng_chance(&prng, 1, 6);
+    out->mover = prng_chance(&prng, 1, 3);
+    out->expiry_hold = prng_chance(&prng, 1, 8);
+    out->cachers = prng_chance(&prng, 1, 6);
+    out->swapper =
+        prng_chance(&prng, 2, 3) && out->database != 0 && out->database < SWAPPER_DATABASE;
+    if (prng_chance(&prng, 1, 6)) {
+        out->script_slice_steps = (uint32_t)draw_log_uniform(&prng, 200, 2000);
+    }
+}
+
+/* Order is most at risk where requests are forwarded, and where shards move. */
+void features_draw_pipeliners(struct sim_options *out, uint64_t seed)
+{
+    struct prng prng;
+    prng_init(&prng, hash_bytes_seeded(bytes_of_text("pipeliners"), seed));
+    const bool forwards = out->replication > 0 && out->node_count > out->replication;
+    const bool is_at_risk = forwards || out->steward_every_us > 0;
+    if (prng_chance(&prng, is_at_risk ? 3 : 1, 4)) {
+        out->pipeliner_count = (uint32_t)prng_between(&prng, 1, 2);
+        out->consumer_count = prng_chance(&prng, 1, 2) ? (uint32_t)prng_between(&prng, 3, 6) : 0;
+    }
+}
+
+void features_draw_commands(struct sim_options *out, uint64_t seed)
+{
+    struct prng prng;
+    prng_init(&prng, hash_bytes_seeded(bytes_of_text("commands"), seed));
+    out->watch_absent = true;
+    out->scripts = prng_chance(&prng, 1, 2);
+    out->queue_type = (uint32_t)prng_below(&prng, 3);
+    out->publisher_count =
+        prng_chance(&prng, 1, 4) ? (uint32_t)prng_between(&prng, 1, PUBLISHERS_MAX) : 0;
+    out->key_channel = out->publisher_count > 0 && seed % 2 == 1;
+    /* Values are most at risk where they move. */
+    const uint64_t of_4 = out->steward_every_us > 0 ? 2 : 1;
+    if (prng_chance(&prng, of_4, 4)) {
+        out->model_client_count = (uint32_t)prng_between(&prng, 1, MODEL_CLIENTS_MAX);
+        out->database = prng_chance(&prng, of_4, 4) ? (uint32_t)prng_between(&prng, 1, 15) : 0;
+        if (out->replication == 1 || out->replication == 2) {
+            out->database = 0; /* Its keyspace might be placed on a machine that is lost already. */
+        }
+    }
+}
+
+void features_draw_crossers(struct sim_options *out, uint64_t seed)
+{
+    struct prng prng;
+    prng_init(&prng, hash_bytes_seeded(bytes_of_text("crossers"), seed));
+    if ((out->shard_count > 1 || out->steward_every_us > 0) && prng_chance(&prng, 2, 3)) {
+        out->crosser_count = (uint32_t)prng_between(&prng, 2, CROSSERS_MAX);
+    }
+}
+
+void features_draw_copier(struct sim_options *out, uint64_t seed)
+{
+    struct prng prng;
+    prng_init(&prng, hash_bytes_seeded(bytes_of_text("copier"), seed));
+    if (prng_chance(&prng, 1, 2)) {
+        out->copier_every_us = draw_log_uniform(&prng, SECOND / 20, 3 * SECOND);
+    }
+    if (seed % 5 == 4) {
+        out->archiver_every_us = draw_log_uniform(&prng, SECOND / 10, 2 * SECOND);
+    }
+}
+
+void features_draw_onlooker(struct sim_options *out, uint64_t seed)
+{
+    struct prng prng;
+    prng_init(&prng, hash_bytes_seeded(bytes_of_text("onlooker"), seed));
+    if (prng_chance(&prng, 1, 2)) {
+        out->onlooker_every_us = draw_log_uniform(&prng, SECOND / 50, 5 * SECOND);
+        out->changes_size =
+            prng_chance(&prng, 1, 4) ? (uint32_t)draw_log_uniform(&prng, 1000, 100000) : 0;
+    }
+}
+
+void features_draw_quiet(struct sim_options *out, uint64_t seed)
+{
+    struct prng prng;
+    prng_init(&prng, hash_bytes_seeded(bytes_of_text("quiet"), seed));
+    if (prng_chance(&prng, 3, 4)) {
+        out->quiet_after_ms = (uint32_t)draw_log_uniform(&prng, 100, 2000);
+    }
+}
+
+void features_draw_hot_path(struct sim_options *out, uint64_t seed)
+{
+    struct prng prng;
+    prng_init(&prng, hash_bytes_seeded(bytes_of_text("hot path"), seed));
+    if (prng_chance(&prng, 1, 2)) {
+        out->linger_ms = (uint32_t)prng_between(&prng, 1, 5);
+        out->table_memory = (uint32_t)draw_log_uniform(&prng, 16384, 262144);
+        out->background_rate = (uint32_t)draw_log_uniform(&prng, 16 << 20, 128 << 20);
+    }
+    if (prng_chance(&prng, 1, 4)) {
+        out->cold_read_ppm = (uint32_t)draw_log_uniform(&prng, 50000, 600000);
+    }
+    if (prng_chance(&prng, 1, 2)) {
+        out->snapshot_chunk = (uint32_t)draw_log_uniform(&prng, 128, 4096);
+        out->staged_rot = prng_chance(&prng, 1, 2);
+    }
+}
+
+void features_draw_budget(struct sim_options *out, uint64_t seed)
+{
+    struct prng prng;
+    prng_init(&prng, hash_bytes_seeded(bytes_of_text("budget"), seed));
+    if (prng_chance(&prng, 1, 6)) {
+        out->log_memory_max = draw_log_uniform(&prng, 16384, 131072);
+    }
+}
+
+void features_draw_command_memory(struct sim_options *out, uint64_t seed)
+{
+    struct prng prng;
+    prng_init(&prng, hash_bytes_seeded(bytes_of_text("command memory"), seed));
+    if (prng_chance(&prng, 1, 6)) {
+        const uint64_t drawn = prng_between(&prng, 500000, 700000);
+        const uint64_t least = (uint64_t)(METER_ENTRY_COPIES + 1) * out->filler_size;
+        out->command_memory = drawn > least ? drawn : least;
+    }
+}
+
+void features_draw_leases(struct sim_options *out, uint64_t seed)
+{
+    struct prng prng;
+    prng_init(&prng, hash_bytes_seeded(bytes_of_text("leases"), seed));
+    if (!prng_chance(&prng, 1, 8)) {
+        return;
+    }
+    out->lease_ms = (uint32_t)prng_between(&prng, out->election_min_ms, RAFT_LEASE_MS_MAX);
+    out->lease_differs = prng_chance(&prng, 1, 2);
+    out->fault_interval_us[FAULT_SUSPEND] = draw_log_uniform(&prng, SECOND / 2, 4 * SECOND);
+}
