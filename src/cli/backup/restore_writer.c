@@ -287,6 +287,9 @@ static int take_part(struct restore_writer *writer, const struct record_part *pa
 
 int restore_writer_add_part(struct restore_writer *writer, const struct record_part *part)
 {
+    if (part->kind == RECORD_BITMAP) {
+        writer->parts.kind = RECORD_BITMAP;
+    }
     return take_part(writer, part, false);
 }
 

@@ -57,7 +57,8 @@ struct restore_writer {
 /* Visits a record; `context` is the writer. Q_OK; Q_EUNAVAILABLE or Q_EINVAL. */
 int restore_writer_take(void *context, const struct record *record);
 /* Instead of records, for a source that does not know a key's last part in advance. `kind` is that
- * of its parts, and the part of a string repeats `expires_ms`. Results as above. */
+ * of its parts, and the part of a string repeats `expires_ms`. A key begun as a string, before its
+ * size was known, may get the parts of a bitmap. Results as above. */
 void restore_writer_begin_key(struct restore_writer *writer,
                               enum record_kind kind,
                               struct bytes key,

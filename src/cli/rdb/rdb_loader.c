@@ -130,12 +130,8 @@ static int take_item(void *context, const struct rdb_item *item)
     if (loading->keyspace[0] == '\0' || !is_live(loading, loading->expires_ms)) {
         return Q_OK;
     }
-    if (item->kind == RDB_ITEM_PIECE && item->piece.bytes.size == 0) {
-        if (item->piece.offset > BITMAP_SIZE_MAX) {
-            return Q_ETOOBIG;
-        }
-        /* The key was begun as a string, before its size was known. */
-        loading->writer.parts.kind = RECORD_BITMAP;
+    if (item->kind == RDB_ITEM_PIECE && item->piece.offset > BITMAP_SIZE_MAX) {
+        return Q_ETOOBIG;
     }
     const int err = rdb_parts_take(&loading->parts, item, &part);
     if (err == Q_EIO) {
