@@ -111,7 +111,8 @@ def main():
         sys.exit(f"bench: {options.out} has no results; measure first")
     print(page.write(saved, options.out))
     if options.publish:
-        print(page.publish(saved, ROOT / "docs/reference/performance.md", ROOT / "README.md"))
+        print(page.publish(saved, ROOT / "docs/reference/performance.md",
+                           ROOT / "tests/bench/REPORT.md", ROOT / "README.md"))
     return int(has_failed)
 
 

@@ -33,6 +33,7 @@ from throttled_disk import write_beside_compaction  # noqa: E402
 from tls_harness import Authority, TlsResp, context  # noqa: E402
 
 PAGE = ROOT / "docs" / "reference" / "performance.md"
+REPORT = ROOT / "tests" / "bench" / "REPORT.md"
 BEGIN, END = (f"<!-- {which}: written by tests/bench/steady.py --publish -->\n"
               for which in ("begin", "end"))
 MB = 10**6
@@ -204,12 +205,20 @@ def table(rows):
                       "|---|--:|--:|--:|---|--:|", *rows])
 
 
+def without_verdicts(text):
+    """The manual's table lacks the two columns before the last. A failed row says so there."""
+    text = re.sub(r"\| failed \| \d+ \|$", "| | some failed |", text, flags=re.M)
+    return re.sub(r"(\|[^|\n]*){2}(\|[^|\n]*\|)$", r"\2", text, flags=re.M)
+
+
 def publish(rows):
     """Published rows that were not measured again stay."""
-    block = PAGE.read_text().partition(BEGIN)[2].partition(END)[0]
+    block = REPORT.read_text().partition(BEGIN)[2].partition(END)[0]
     old = [line for line in block.splitlines() if line.startswith("|")][2:]
     by_title = {row.split("|")[1]: row for row in old + rows}
-    replace_block(PAGE, table(by_title.values()), BEGIN, END)
+    text = table(by_title.values())
+    replace_block(REPORT, text, BEGIN, END)
+    replace_block(PAGE, without_verdicts(text), BEGIN, END)
 
 
 def parse_options():
@@ -220,7 +229,7 @@ def parse_options():
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--seconds", type=float, default=3, help="of the load without a job")
     parser.add_argument("--scale", type=float, default=1, help="multiplies the data and the crowd")
-    parser.add_argument("--publish", action="store_true", help="write the manual's table")
+    parser.add_argument("--publish", action="store_true", help="write the manual and REPORT.md")
     options = parser.parse_args()
     if options.rounds < 1 or options.seconds < 1 or options.scale < 0.1:
         parser.error("--rounds and --seconds must be at least 1, and --scale 0.1")

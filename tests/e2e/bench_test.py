@@ -195,14 +195,17 @@ def row():
     for name in ("set", "set-c1"):
         setting = f"today, commit of-{name}; here"
         results.save(directory, name, {"title": "SET", "setting": setting, "cells": cells})
-    path = directory / "page.md"
-    path.write_text(f"by hand\n{page.BEGIN}stale\n{page.END}by hand too\n")
-    text = page.publish(results.load(directory, rows.ROWS), path).read_text()
+    path, report = directory / "page.md", directory / "REPORT.md"
+    for each in path, report:
+        each.write_text(f"by hand\n{page.BEGIN}stale\n{page.END}by hand too\n")
+    text = page.publish(results.load(directory, rows.ROWS), path, report).read_text()
     expect(text.startswith(f"by hand\n{page.BEGIN}\n| work |") and text.endswith("too\n"), text)
     expect("stale" not in text, text)
     contains(text, "\n- today; here\n")
-    for part in ("(`set`) | floor | ", "(`set-c1`)", "one node | failed", "0 met, 0 missed"):
+    for part in ("(`set`) | floor | ", "(`set-c1`)", "one node | failed"):
         contains(text, part)
+    expect("target" not in text and "verdict" not in text, text)
+    contains(report.read_text(), "0 met, 0 missed")
 
 
 @case("verdicts follow from the figures, and neither quiet time nor a backlog hides short work")

@@ -22,26 +22,30 @@ def settings(saved):
                      for setting, of in names.items())
 
 
-def render(saved, directory, link):
-    """Writes the JSON into `directory`; returns Markdown that finds it under `link`."""
-    directory.mkdir(exist_ok=True)
-    verdicts = targets.judge(saved)
-    (directory / "report.json").write_text(results.to_json({"targets": verdicts, **saved}))
+def judged(verdicts):
+    """The comparisons with their targets and verdicts, which the manual does not show."""
     counts = collections.Counter(each.get("is_met") for each in verdicts if each["goal"])
     met = sum(each.get("is_established", False) for each in verdicts)
     doubtful = f", {counts[True] - met} not established" if counts[True] > met else ""
     unmeasured = f", {counts[None]} not measured" if counts[None] else ""
     return (f"{tables.of_verdicts(verdicts)}\n\n"
             f"Of {counts.total()} targets: {met} met{doubtful}, {counts[False]} missed"
-            f"{unmeasured}.\n\n{settings(saved)}\n\n## Rates and costs\n\n"
+            f"{unmeasured}.")
+
+
+def details(saved, link):
+    """What follows the comparisons. The JSON is under `link`."""
+    return (f"\n\n{settings(saved)}\n\n## Rates and costs\n\n"
             f"CPU is in µs per operation. [report.json]({link}report.json) has every turn.\n\n"
             f"{tables.of_cells(saved)}\n")
 
 
 def write(saved, directory):
+    verdicts = targets.judge(saved)
+    (directory / "report.json").write_text(results.to_json({"targets": verdicts, **saved}))
     path = directory / "report.md"
     path.write_text("# Bench\n\nThe method is in docs/reference/performance.md.\n\n"
-                    + render(saved, directory, ""))
+                    + judged(verdicts) + details(saved, ""))
     return path
 
 
@@ -63,13 +67,18 @@ def replace_block(path, text, begin=BEGIN, end=END):
     path.write_text(f"{before}{begin}\n{text.rstrip()}\n\n{end}{after}")
 
 
-def publish(saved, path, readme=None):
-    """Replaces what stands between the markers; the JSON goes into a folder of the page's name.
+def publish(saved, path, report, readme=None):
+    """Replaces what stands between the markers: the manual's page at `path` gets the figures, and
+    `report` the targets and verdicts. The JSON goes into a folder of the page's name.
     Published rows that were not measured again stay."""
     published = path.with_suffix("") / "report.json"
     known = {**(json.loads(published.read_text()) if published.exists() else {}), **saved}
     rows = {name: known[name] for name in ROWS if name in known}
-    replace_block(path, render(rows, path.with_suffix(""), f"{path.stem}/"))
+    verdicts = targets.judge(rows)
+    replace_block(path, tables.of_results(verdicts) + details(rows, f"{path.stem}/"))
+    replace_block(report, judged(verdicts))
+    published.parent.mkdir(exist_ok=True)
+    published.write_text(results.to_json(rows))
     if readme:
         replace_block(readme, headline(rows))
     return path

@@ -1,4 +1,4 @@
-"""The report's two tables, in Markdown."""
+"""The tables of the report and the manual, in Markdown."""
 import statistics
 
 from .results import median, problem, values
@@ -28,18 +28,28 @@ def table(head, lines):
                      for line in [head, ["---"] * len(head), *lines])
 
 
+RESULT_HEAD = ["work", "medians", "result", "range of rounds"]
+
+
+def result(each):
+    if "value" not in each:
+        return [each["title"], "", "", ""]
+    samples, show = each["samples"], FORMATS.get(each["figure"])
+    return [each["title"],
+            f"{show(each['ours'])} : {show(each['theirs'])}" if "theirs" in each else "",
+            f"**{number(each['value'])}**",
+            f"{number(min(samples))}-{number(max(samples))}" if len(set(samples)) > 1 else ""]
+
+
+def of_results(verdicts):
+    """For the manual. A comparison without a result has the reason in place of a caveat."""
+    return table([*RESULT_HEAD, "remarks"],
+                 [[*result(each), each.get("caveat", each["verdict"])] for each in verdicts])
+
+
 def of_verdicts(verdicts):
-    def line(each):
-        if "value" not in each:
-            return [each["title"], "", "", "", each["goal"], each["verdict"]]
-        samples, show = each["samples"], FORMATS.get(each["figure"])
-        return [each["title"],
-                f"{show(each['ours'])} : {show(each['theirs'])}" if "theirs" in each else "",
-                f"**{number(each['value'])}**",
-                f"{number(min(samples))}-{number(max(samples))}" if len(set(samples)) > 1 else "",
-                each["goal"], each["verdict"]]
-    return table(["work", "medians", "result", "range of rounds", "target", "verdict"],
-                 list(map(line, verdicts)))
+    return table([*RESULT_HEAD, "target", "verdict"],
+                 [[*result(each), each["goal"], each["verdict"]] for each in verdicts])
 
 
 def remarks(cell):

@@ -67,7 +67,7 @@ class Comparison:
                                          for each in [value, *samples])
             verdict = ("met" if said["is_established"] else
                        "not established" if said["is_met"] else "missed")
-        return {**said, "value": value, "samples": samples,
+        return {**said, "value": value, "samples": samples, "caveat": caveat,
                 "verdict": f"{verdict} ({caveat})".strip() if caveat else verdict}
 
 
