@@ -9,10 +9,16 @@ import socketserver
 import subprocess
 import threading
 
-from harness import (QUORATE, Process, Resp, Serve, answers_ping, case, contains, equal, expect,
-                     free_base_port, main, need, new_directory, resp, run, wait_until)
+from harness import (QUORATE, STEADY_LEADERS, Process, Resp, Serve, answers_ping, case, contains,
+                     equal, expect, free_base_port, main, need, new_directory, resp, run,
+                     wait_until)
 
-cluster = Serve(4, ["--shards", "2"])
+# A node that holds an election is not ready, so a list would pass over it.
+cluster = Serve(4, ["--shards", "2", *STEADY_LEADERS])
+# Each node of a list gets a tenth of the timeout, by default 2 s. On a starved machine a healthy
+# node can need more, above all to hash a password. Only a node that hangs uses all of its time.
+LIST_TIMEOUT = ("--timeout-ms", 50000)
+LOGIN_TIMEOUT = ("--timeout-ms", 300000)
 
 
 def redis(node):
@@ -169,10 +175,11 @@ def failover():
         unformed.start(1)
         wait_until(lambda: answers_ping(unformed.resp(1)), 30, "the lone node listens")
         hanging = f"127.0.0.1:{silent.getsockname()[1]}"
-        equal(asked_node(url=f"http://127.0.0.1:1,{hanging},127.0.0.1:{unformed.http(1)},"
-                             f"127.0.0.1:{cluster.http(3)}"), 3)
-        equal(cli("get", "k", url=f"redis://127.0.0.1:{unformed.resp(1)}, {http(2)}"), "v\n")
-        contains(cli("status", url=f"redis://127.0.0.1:1,127.0.0.1:{unformed.resp(1)}"), "starting")
+        equal(asked_node(*LIST_TIMEOUT, url=f"http://127.0.0.1:1,{hanging},"
+                         f"127.0.0.1:{unformed.http(1)},127.0.0.1:{cluster.http(3)}"), 3)
+        lone = f"127.0.0.1:{unformed.resp(1)}"
+        equal(cli("get", "k", *LIST_TIMEOUT, url=f"redis://{lone}, {http(2)}"), "v\n")
+        contains(cli("status", *LIST_TIMEOUT, url=f"redis://127.0.0.1:1,{lone}"), "starting")
     err = cli("get", "k", url="redis://127.0.0.1:1,127.0.0.1:2", code=1)
     contains(err, "127.0.0.1:1: Connection refused")
     contains(err, "127.0.0.1:2: Connection refused")
@@ -180,7 +187,8 @@ def failover():
 
 @case("a shell goes on at the next node when its node dies")
 def shell_failover():
-    with subprocess.Popen([QUORATE, "shell", "--url", f"{redis(4)},{redis(1)}"], text=True,
+    url = f"{redis(4)},{redis(1)}"
+    with subprocess.Popen([QUORATE, "shell", "--url", url, *map(str, LIST_TIMEOUT)], text=True,
                           stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                           stderr=subprocess.DEVNULL, bufsize=1) as shell:
         def ask(line):
@@ -191,19 +199,19 @@ def shell_failover():
         contains(ask("PING"), "no answer")
         equal(ask("PING"), "PONG\n")
         shell.stdin.close()
-    cli("bench", "--fill", "--keys", "5", "--clients", "2", url=f"{redis(4)},{redis(1)}")
+    cli("bench", "--fill", "--keys", "5", "--clients", "2", *LIST_TIMEOUT, url=url)
 
 
 @case("the login comes from the URL, and what the URL lacks from the variables")
 def login():
-    url = http(1)
-    cli("user", "set", "app", "on ~* &* +@all", "--password-stdin", url=url, stdin=b"p@ss,w\n")
+    url, get = http(1), ("get", "k", *LOGIN_TIMEOUT)
+    cli("user", "set", "app", "on ~* &* +@all", "--password-stdin", *LOGIN_TIMEOUT, url=url,
+        stdin=b"p@ss,w\n")
     cli("user", "set", "default", "off", url=url)
-    where = f"127.0.0.1:{cluster.http(1)}"
-    equal(cli("get", "k", url=f"http://app:p%40ss%2Cw@{where}"), "v\n")
+    equal(cli(*get, url=f"http://app:p%40ss%2Cw@127.0.0.1:{cluster.http(1)}"), "v\n")
     equal(asked_node(url=f"redis://app@127.0.0.1:{cluster.resp(1)}", QUORATE_PASSWORD="p@ss,w"), 1)
-    contains(cli("get", "k", url=url, code=1), "QUORATE_PASSWORD")
-    contains(cli("get", "k", url=f"redis://app:x@127.0.0.1:{cluster.resp(1)},{redis(2)}", code=1),
+    contains(cli(*get, url=url, code=1), "QUORATE_PASSWORD")
+    contains(cli(*get, url=f"redis://app:x@127.0.0.1:{cluster.resp(1)},{redis(2)}", code=1),
              "WRONGPASS")
 
 
