@@ -1,21 +1,34 @@
 #!/usr/bin/python3
-# takes: 10 s
-"""Bulk data on slow links causes no election, and is sent once."""
+# takes: 25 s
+"""Bulk data on slow links causes no election, and is sent once.
+
+On a starved machine a node, or this process with its links, can pause for longer than the default
+election timeout. So the timeouts are longer here, and the links slower in proportion: as with the
+defaults at 100 Mbit/s, a heartbeat that waited behind one value would come far too late.
+"""
 import contextlib
 import os
 import time
 
-from harness import LONG, QUORATE, case, encode, equal, expect, main, note, wait_until
+from harness import (LONG, QUORATE, STEADY_LEADERS, case, encode, equal, expect, main, note,
+                     wait_until)
 from slow_link import SlowServe
 from tls_harness import Authority, TlsServe, context, must
 from settling import wait_settled
 
 SIZE = 16 << 20
-RATE = 100e6 / 8
+CROSSING_S = 4.8  # Of one value: 1.9 times the longest election timeout.
+RATE = SIZE / CROSSING_S
 DELAY_S = 0.015
+LIMIT_S = 90
 
 
 class Cluster(SlowServe, TlsServe):
+    def client(self, node=1):
+        client = super().client(node)
+        client.socket.settimeout(LIMIT_S)
+        return client
+
     def admin(self, node, *words):
         return must(QUORATE, *words, "--url", f"https://127.0.0.1:{self.http(node)}", "--tls-ca",
                     self.ca)
@@ -25,8 +38,8 @@ class Cluster(SlowServe, TlsServe):
 def started():
     """Four nodes with TLS, and one shard on three of them."""
     authority = Authority()
-    options = ["--shards", 1, "--replication", 3, "--memory", "1G", "--prefer-leader-ms", 0,
-               *authority.flags()]
+    options = ["--shards", 1, "--replication", 3, "--memory", "1G", *STEADY_LEADERS,
+               "--request-timeout-ms", LIMIT_S * 1000, *authority.flags()]
     with Cluster(4, context(authority.ca, authority.pair("client")), options) as cluster:
         cluster.ca = authority.ca
         cluster.start_all()
@@ -58,7 +71,7 @@ def crosses_links(cluster, copies, what, size=SIZE):
     expect(sent < copies + 0.5, f"{what}: {sent:.2f} copies were sent, not {copies}")
 
 
-@case("a 16 MiB value crosses each link of 100 Mbit/s once, from any node, with no election")
+@case("a 16 MiB value crosses each slow link once, from any node, with no election")
 def large_value():
     with started() as cluster:
         replicas, leader = cluster.status(1)["shards"][0]["replicas"], cluster.leader()
@@ -71,13 +84,22 @@ def large_value():
                     expect(client.command("GET", "large") == value)
 
 
-@case("so does a value in a leaderless keyspace", long_only=True)
+@case("a value in a leaderless keyspace causes no election, and crosses links of 100 Mbit/s once",
+      long_only=True)
 def large_leaderless_value():
     with started() as cluster:
         cluster.admin(1, "keyspace", "create", "loose", "--engine", "leaderless", "--shards", 1,
                       "--rf", 3, "--level", "quorum", "--number", 1, "--value-size-max", SIZE)
         wait_settled(cluster, may_fail=1, tls=cluster.settings)
         replicas = cluster.status(1)["shards"][1]["replicas"]
+        before = terms(cluster)
+        with cluster.client(replicas[0]) as client:
+            client.ok("SELECT", 1)
+            client.ok("SET", "large", noise(SIZE))
+        wait_settled(cluster, may_fail=1, tls=cluster.settings)
+        equal(terms(cluster), before)
+        # Repair has fixed timers of 2 to 5 s, so copies are counted at the unscaled rate.
+        cluster.limit(100e6 / 8, DELAY_S)
         for node in cluster.all_nodes():
             with cluster.client(node) as client:
                 client.ok("SELECT", 1)
