@@ -132,6 +132,8 @@ void admin_finish(struct testbed *bed, struct admin_call *call)
     while (call->method != NULL && !is_last && !testbed_has_failed(bed)) {
         testbed_sleep(bed, ALIVE_BEFORE_MS);
         is_last = testbed_now(bed) >= until_ms;
+        /* A removed node may have exited since the first try. The error says to start one there. */
+        hosts_install(bed, call->adds, 0);
         const node_id via = pick_coordinator(bed);
         if (via != NODE_NONE && send_command(bed, via, call, is_last)) {
             call->method = NULL;

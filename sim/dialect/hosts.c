@@ -217,18 +217,23 @@ void hosts_found(struct testbed *bed)
     }
 }
 
-node_id hosts_pick_spare(struct testbed *bed, const struct cluster_map *map, bool lists_members)
+void hosts_install(struct testbed *bed, node_id place, uint32_t listed)
 {
-    const uint32_t members = hosts_in_map(map);
-    const node_id place = testbed_pick(bed, (host_bit(TESTBED_HOSTS + 1) - host_bit(1)) & ~members);
     struct testbed_host *host = &bed->hosts[place];
     if (place != NODE_NONE && !host->is_installed) {
         host->is_installed = true;
         host->is_founder = false;
-        host->listed = lists_members ? members : 0;
-        host->awaits_invite = !lists_members;
+        host->listed = listed;
+        host->awaits_invite = listed == 0;
         hosts_start(bed, place);
     }
+}
+
+node_id hosts_pick_spare(struct testbed *bed, const struct cluster_map *map, bool lists_members)
+{
+    const uint32_t members = hosts_in_map(map);
+    const node_id place = testbed_pick(bed, (host_bit(TESTBED_HOSTS + 1) - host_bit(1)) & ~members);
+    hosts_install(bed, place, lists_members ? members : 0);
     return place;
 }
 

@@ -9,8 +9,10 @@
 void hosts_configure(const struct testbed *bed, node_id place, struct node_options *out_options);
 /* Installs and starts the first nodes. */
 void hosts_found(struct testbed *bed);
-/* Picks a host that is not in the map, and installs and starts it if need be. A new host's command
- * line names the members if `lists_members`, and else waits for an invitation. NODE_NONE = none. */
+/* Installs and starts a host, unless it is installed or is NODE_NONE. Its command line names the
+ * hosts in `listed`; without any, it waits for an invitation. */
+void hosts_install(struct testbed *bed, node_id place, uint32_t listed);
+/* Picks a host that is not in the map, and installs it. NODE_NONE = there is none. */
 node_id hosts_pick_spare(struct testbed *bed, const struct cluster_map *map, bool lists_members);
 /* Starts the process, unless it runs or is not installed. */
 void hosts_start(struct testbed *bed, node_id place);
