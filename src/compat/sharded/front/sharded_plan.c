@@ -194,6 +194,24 @@ int sharded_plan_addition(const struct node *node, node_id id, struct seating *s
     return Q_OK;
 }
 
+/* Takes the leaving node out of its shard, and returns that shard; NULL if it has none. After a
+ * restart on an empty disk, an earlier member at its address may still hold its place. */
+static struct cluster_members *unseat_leaver(const struct cluster_map *map, struct seating *seating)
+{
+    const struct cluster_node *leaver = cluster_map_node(map, seating->leaving);
+    struct cluster_members *left = NULL;
+    for (size_t i = 0; leaver != NULL && i < map->node_count; i++) {
+        const struct cluster_node *member = &map->nodes[i];
+        struct cluster_members *members = shard_of(seating, member->id);
+        if (members != NULL && member->id <= leaver->id &&
+            cluster_address_compare(&member->peer, &leaver->peer) == 0) {
+            leave_out(members, member->id);
+            left = members;
+        }
+    }
+    return left;
+}
+
 int sharded_plan_removal(const struct node *node, struct seating *seating)
 {
     const int result = read_seats(node, seating);
@@ -201,9 +219,8 @@ int sharded_plan_removal(const struct node *node, struct seating *seating)
         return result;
     }
     const bool is_live = !is_silent(node->links, seating, seating->leaving);
-    struct cluster_members *members = shard_of(seating, seating->leaving);
+    const struct cluster_members *members = unseat_leaver(node_map(node->ctx), seating);
     if (members != NULL) {
-        leave_out(members, seating->leaving);
         if (members->count == 0) {
             return say(seating, Q_EINVAL, "This replica is the only one of its shard");
         }
