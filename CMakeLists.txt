@@ -280,6 +280,9 @@ if(QUORATE_TESTS)
       target_link_options(test_${name} PRIVATE
         -Wl,--wrap=malloc -Wl,--wrap=calloc -Wl,--wrap=realloc)
     endif()
+    if(name MATCHES "lua_mismatch$")
+      target_link_options(test_${name} PRIVATE LINKER:--wrap=lua_getallocf,--wrap=lua_createtable)
+    endif()
     # Randomised tests spend their time in their own generators.
     if(NOT name MATCHES "random|linear")
       cold(test_${name})

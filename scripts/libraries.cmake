@@ -80,7 +80,8 @@ if(LUA_FILE MATCHES "\\.a$")
   list(PREPEND lua -Wl,--wrap=luaS_newlstr,--wrap=luaC_step)
 elseif(LUA_FILE)
   message(STATUS "Lua is a shared library: scripts that make many long strings will be slower")
-  set_property(SOURCE src/db/script/interning.c PROPERTY COMPILE_DEFINITIONS QUORATE_SHARED_LUA)
+  set_property(SOURCE src/db/script/interning.c tests/unit/server/lua_mismatch_test.c
+    PROPERTY COMPILE_DEFINITIONS QUORATE_SHARED_LUA)
 endif()
 
 # llhttp: most systems have a library, which is strict by default from version 9 on. Others ship
