@@ -80,8 +80,9 @@ static void count_time(struct sandbox *sandbox)
 
 static uint64_t read_cpu(const struct sandbox *sandbox)
 {
-    const struct script_limits *limits = &sandbox->limits;
-    return limits->cpu_ms != NULL ? limits->cpu_ms(limits->clock_context) : 0;
+    return sandbox != NULL && sandbox->limits.cpu_ms != NULL
+               ? sandbox->limits.cpu_ms(sandbox->limits.clock_context)
+               : 0;
 }
 
 static void begin_slice(struct sandbox *sandbox)
@@ -92,38 +93,30 @@ static void begin_slice(struct sandbox *sandbox)
     sandbox->checked_ms = read_clock(sandbox);
 }
 
-/* The time of a suspension is not charged to the script. */
-static bool extend_slice(struct sandbox *sandbox, size_t memory)
+/* The time of a suspension is not charged to the request. `sandbox` may be NULL or idle. */
+static bool extend_slice(struct sandbox *sandbox, struct script_usage *usage, size_t memory)
 {
-    struct script_usage *usage = sandbox->run->usage;
     const uint64_t cpu_ms = read_cpu(sandbox);
     const bool goes_on =
         usage->slice->extend != NULL && usage->slice->extend(usage->slice->context, memory);
     usage->cpu_start_ms += read_cpu(sandbox) - cpu_ms;
-    begin_slice(sandbox);
+    if (sandbox != NULL && sandbox->run != NULL) {
+        begin_slice(sandbox);
+    }
     usage->is_interrupted |= !goes_on;
     return goes_on;
 }
 
 bool sandbox_await_memory(struct sandbox *sandbox, struct script_usage *usage, size_t memory)
 {
-    const struct script_slice *slice = usage->slice;
-    if (slice == NULL || memory <= slice->memory) {
-        return true;
-    }
-    if (sandbox != NULL && sandbox->run != NULL) {
-        return extend_slice(sandbox, memory);
-    }
-    const uint64_t cpu_ms = sandbox != NULL ? read_cpu(sandbox) : 0;
-    usage->is_interrupted |= slice->extend == NULL || !slice->extend(slice->context, memory);
-    usage->cpu_start_ms += sandbox != NULL ? read_cpu(sandbox) - cpu_ms : 0;
-    return !usage->is_interrupted;
+    return usage->slice == NULL || memory <= usage->slice->memory ||
+           extend_slice(sandbox, usage, memory);
 }
 
 /* Does nothing while a deferred stop is under way. */
 Q_NOINLINE static void end_slice(struct sandbox *sandbox, size_t memory)
 {
-    if (sandbox->stop == STOP_NONE && !extend_slice(sandbox, memory)) {
+    if (sandbox->stop == STOP_NONE && !extend_slice(sandbox, sandbox->run->usage, memory)) {
         pass_limit(sandbox, STOP_INTERRUPTED);
     }
 }
