@@ -119,6 +119,16 @@ void memory_host_init(struct server *server)
     server->client_memory.ledger = ledger;
 }
 
+static void release_compactions(struct server *server)
+{
+    (void)compaction_gate_update(rocks_compaction_gate(server->rocks), COMPACTION_UNLIMITED);
+}
+
+void memory_host_started(struct server *server)
+{
+    release_compactions(server);
+}
+
 void memory_host_turn(struct server *server)
 {
     struct memory_host *host = &server->memory;
@@ -143,7 +153,7 @@ void memory_host_stop(struct server *server)
 {
     server->memory.ledger.host.sync = sync_nothing; /* Requests that end may still take memory. */
     if (server->table != NULL) {
-        (void)compaction_gate_update(rocks_compaction_gate(server->rocks), COMPACTION_UNLIMITED);
+        release_compactions(server);
     }
 }
 

@@ -20,6 +20,9 @@ struct memory_host {
 
 /* When the engines are open, before the node starts. */
 void memory_host_init(struct server *server);
+/* When the node has started. No tick comes until all cells have, and the next one may need the
+ * thread that runs the compactions of all. */
+void memory_host_started(struct server *server);
 /* After the node's turn. May close connections. */
 void memory_host_turn(struct server *server);
 /* Stops holding compactions back. Call it before freeing the node, which may wait for one. */

@@ -378,6 +378,7 @@ int server_start_node(struct server *server, char *error, size_t error_size)
     if (result == Q_OK) {
         node_set_apply_timer(server->node->ctx,
                              (struct apply_timer){clock_monotonic_us, &server->metrics.applies});
+        memory_host_started(server);
         storage_watch_start(server);
         removal_enable_copies(server->node->control);
         server->has_set_aside =

@@ -1,4 +1,4 @@
-/* server/memory_host: the ledger's hold on compactions ends with the event loop. */
+/* server/memory_host: the ledger holds compactions back only while it ticks. */
 #include "base/err.h"
 #include "harness/temporary_directory.h"
 #include "harness/test.h"
@@ -7,8 +7,9 @@
 
 #define MIB ((uint64_t)1024 * 1024)
 
-/* A node that stops waits for its ingestion, which may compact, and ends requests of any size. */
-TEST(no_request_holds_compactions_back_once_the_node_is_stopping)
+/* The start of the next cell may compact. So may the ingestion for which a stopping node waits,
+ * and that node ends requests of any size. */
+TEST(no_request_holds_compactions_back_after_a_start_or_once_the_node_is_stopping)
 {
     static struct server server;
     struct temporary_directory directory;
@@ -29,6 +30,11 @@ TEST(no_request_holds_compactions_back_once_the_node_is_stopping)
 
     ledger_take(&server.memory.ledger, 30 * MIB);
     EXPECT(gate->terms.start_max < 80 * MIB);
+    memory_host_started(&server);
+    EXPECT(gate->terms.start_max == UINT64_MAX && gate->terms.growth_max == UINT64_MAX);
+
+    ledger_take(&server.memory.ledger, 35 * MIB);
+    EXPECT(gate->terms.start_max < 80 * MIB);
     memory_host_stop(&server);
     ledger_take(&server.memory.ledger, 40 * MIB);
     EXPECT(gate->terms.start_max == UINT64_MAX && gate->terms.growth_max == UINT64_MAX);
@@ -38,4 +44,4 @@ TEST(no_request_holds_compactions_back_once_the_node_is_stopping)
     temporary_directory_remove(&directory);
 }
 
-TEST_MAIN(CASE(no_request_holds_compactions_back_once_the_node_is_stopping))
+TEST_MAIN(CASE(no_request_holds_compactions_back_after_a_start_or_once_the_node_is_stopping))
