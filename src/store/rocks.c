@@ -657,9 +657,9 @@ static size_t row_size(const rocksdb_iterator_t *iterator)
 }
 
 /* Returns RocksDB's text of an error, or NULL. */
-static char *fetch_rows(struct rocks *rocks, const struct engine_miss *miss, size_t ahead)
+static char *fetch_rows(struct rocks *rocks, const struct engine_miss *miss, size_t ahead, int tier)
 {
-    rocksdb_readoptions_t *read = new_read_options(READ_TIER_ALL);
+    rocksdb_readoptions_t *read = new_read_options(tier);
     if (miss->to.size > 0) {
         rocksdb_readoptions_set_iterate_upper_bound(read, text_of(miss->to), miss->to.size);
     }
@@ -676,22 +676,31 @@ static char *fetch_rows(struct rocks *rocks, const struct engine_miss *miss, siz
     return text;
 }
 
+static char *fetch_key(struct rocks *rocks, const rocksdb_readoptions_t *read, struct bytes key)
+{
+    char *text = NULL;
+    rocksdb_pinnableslice_destroy(
+        rocksdb_get_pinned(rocks->db, read, text_of(key), key.size, &text));
+    return text;
+}
+
 bool rocks_fetch(struct engine *engine, const struct engine_miss *miss, size_t ahead)
 {
     struct rocks *rocks = rocks_of(engine);
     struct read_timer timer = {0};
-    char *text = NULL;
     read_timer_begin(&timer);
-    if (!miss->is_scan) {
-        rocksdb_pinnableslice_destroy(
-            rocksdb_get_pinned(rocks->db, rocks->read, text_of(miss->key), miss->key.size, &text));
-    }
+    char *text = miss->is_scan ? NULL : fetch_key(rocks, rocks->read, miss->key);
     if (text == NULL && ahead > 0) {
         const size_t most = rocks->cache_size / AHEAD_PART + 1;
-        text = fetch_rows(rocks, miss, ahead < most ? ahead : most);
+        text = fetch_rows(rocks, miss, ahead < most ? ahead : most, READ_TIER_ALL);
     }
     read_timer_end(&timer, &rocks->speed);
     disk_speed_note_handoff(&rocks->speed);
+    if (text == NULL) {
+        /* The cache does not keep a block that is larger than one of its shards. */
+        text = miss->is_scan ? fetch_rows(rocks, miss, 0, READ_TIER_CACHE)
+                             : fetch_key(rocks, rocks->read_cached, miss->key);
+    }
     const bool is_done = text == NULL;
     rocksdb_free(text);
     return is_done;

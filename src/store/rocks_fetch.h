@@ -17,7 +17,8 @@ void rocks_begin_try(struct engine *engine);
 /* True when one has failed so. `out_miss` is the first, borrowed until the next try. */
 bool rocks_end_try(struct engine *engine, struct engine_miss *out_miss);
 /* From any thread: brings the missed block into the cache, and about `ahead` bytes of the rows
- * behind it. False when that failed. */
+ * behind it. False when that failed, or the cache has not kept the block: another fetch would not
+ * help, but the kernel's page cache has it now. */
 bool rocks_fetch(struct engine *engine, const struct engine_miss *miss, size_t ahead);
 
 #endif

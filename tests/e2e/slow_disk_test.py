@@ -97,6 +97,24 @@ def reads():
             expect(fetches(nodes) > before, "the keys of a leaderless keyspace are not fetched")
 
 
+@case("a value that is too large for the block cache is not fetched again and again")
+def large_values():
+    value = b"z" * (2 << 20)
+    with Serve(1, ["--shards", 1, "--memory", "80M", "--table-memory", "2M"]) as nodes:
+        nodes.start_all()
+        with Resp(nodes.resp(1)) as client:
+            for n in range(4):
+                wait_until(lambda n=n: client.command("SET", n, value) == "OK", 60, "a write")
+        restart_with_slow_disk(nodes)
+        with Resp(nodes.resp(1)) as client:
+            def count_fetches():
+                before = fetches(nodes)
+                expect(client.ok("GET", random.randrange(4)) == value)
+                return fetches(nodes) - before
+            count = wait_until(count_fetches, 60, "the disk is found to be slow")
+            expect(count <= 2, f"{count} fetches")
+
+
 def used_memory(client):
     return int(re.search(rb"used_memory:(\d+)", client.ok("INFO", "memory"))[1])
 

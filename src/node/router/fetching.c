@@ -313,7 +313,7 @@ void router_fetched(struct router *router, struct fetch *fetch)
     while (!list_is_empty(&job->reads)) {
         struct node_request *request = LIST_ITEM(job->reads.next, struct node_request, link);
         if (fetch->has_failed) {
-            request->attempt.misses = MISSES_MAX; /* The read will hit the error and report it. */
+            request->attempt.misses = MISSES_MAX; /* It reads for itself, and reports any error. */
         }
         if (router->ctx->failure == Q_OK) {
             resume(router, request);
