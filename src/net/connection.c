@@ -18,8 +18,6 @@
 
 /* Replies that have not moved for so long are not being read. */
 #define STUCK_MS 100
-/* Reading ahead leaves this part of the budget to replies. */
-#define REPLIES_PART 4
 
 /* Of output that the kernel takes before the client has room for it. Left alone it would take up to
  * 4 MiB for each connection, beside what we count. */
@@ -67,6 +65,7 @@ static void tell_owner_closed(struct connection *connection)
 {
     admission_release(connection);
     connection_release_request(connection);
+    sender_queue_leave(connection);
     connection_tls_end(connection);
     read_ahead_clear(&connection->ahead);
     if (connection->session != NULL) {
@@ -135,10 +134,12 @@ static void account(struct connection *connection)
     const size_t size = owner->memory(connection->session) + connection->writing.capacity +
                         connection->ahead.memory +
                         (connection->tls != NULL ? connection->tls->out.capacity : 0);
-    budget_hold(budget, &connection->held, size, connection->has_moved);
+    budget_hold(budget, &connection->held,
+                budget->ledger != NULL ? sender_queue_count(connection, size) : size,
+                connection->has_moved);
     connection->has_moved = false;
     if (budget->ledger != NULL) {
-        connection_reserve_request(connection);
+        connection_reserve_request(connection, size);
     }
     budget_enforce(budget);
 }
@@ -448,7 +449,7 @@ static void tell_overrun(struct connection *connection)
 static bool wants_input(const struct connection *connection)
 {
     if (connection->is_finished || connection->awaits_memory || handshake_is_queued(connection) ||
-        is_drained(connection)) {
+        sender_queue_holds_back(connection) || is_drained(connection)) {
         return false;
     }
     if (reads_ahead(connection)) {
@@ -572,6 +573,7 @@ void connection_check_time(struct connection *connection, uint64_t now_ms)
         connection_close(connection);
         return;
     }
+    sender_queue_check(connection, now_ms);
     if (is_drained(connection)) {
         connection_wake(connection);
     }

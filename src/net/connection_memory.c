@@ -33,11 +33,12 @@ static size_t input_size(const struct connection *connection)
     return owner->memory(connection->session) - owner->output(connection->session)->capacity;
 }
 
-void connection_reserve_request(struct connection *connection)
+void connection_reserve_request(struct connection *connection, size_t held_size)
 {
     struct budget *budget = connection->listener->options.budget;
     const size_t small_max = budget->ledger->room / 2;
-    const size_t size = connection->held.size > small_max ? input_size(connection) : 0;
+    const size_t size =
+        held_size > small_max && !sender_queue_holds_back(connection) ? input_size(connection) : 0;
     if (size <= small_max) {
         connection_release_request(connection);
     } else if (size > connection->reserved_size + connection->reserved_size / 2) {

@@ -7,8 +7,9 @@
 
 struct connection;
 
-/* Reserves for the copies of the request that is arriving, and sets `awaits_memory`. */
-void connection_reserve_request(struct connection *connection);
+/* Reserves for the copies of the request that is arriving, and sets `awaits_memory`. The connection
+ * holds `held_size` bytes in all. */
+void connection_reserve_request(struct connection *connection, size_t held_size);
 void connection_release_request(struct connection *connection);
 /* For struct budget_holder. */
 bool connection_is_stalled(struct budget_holder *held);

@@ -122,6 +122,7 @@ static bool write_output(struct connection *connection, struct buf *output)
 bool connection_send_output(struct connection *connection, struct buf *output)
 {
     struct tls_channel *tls = connection->tls;
+    connection->sender.has_replied |= buf_size(output) > 0;
     if (connection->is_gone) {
         connection->moved_ms = buf_size(output) > 0 ? clock_monotonic_ms() : connection->moved_ms;
         buf_deinit(output);

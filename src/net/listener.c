@@ -170,6 +170,7 @@ int listener_new(struct loop *loop,
     handshake_queue_init(&listener->steps);
     list_init(&listener->regular.by_activity);
     list_init(&listener->overflow.by_activity);
+    list_init(&listener->senders.connections);
     int result = uv_tcp_init_ex(loop_uv(loop), &listener->socket, where.ss_family);
     (void)uv_timer_init(loop_uv(loop), &listener->sweep);
     listener->handles = 2;

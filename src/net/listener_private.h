@@ -6,6 +6,10 @@
 #include "net/handshake_queue.h"
 #include "net/listener.h"
 #include "net/read_ahead.h"
+#include "net/sender_queue.h"
+
+/* Reading ahead and arriving requests leave this part of the budget to replies. */
+#define REPLIES_PART 4
 
 struct connection_pool {
     struct list by_activity; /* The one that was inactive longest is first. */
@@ -18,6 +22,7 @@ struct listener {
     struct loop *loop;
     struct listener_options options;
     struct list connections;
+    struct sender_queue senders;
     struct connection_pool regular; /* Both are used with overflow_max only. */
     struct connection_pool overflow;
     struct listener_stats stats;
@@ -48,6 +53,7 @@ struct connection {
     struct buf writing;      /* Owned. Lent to uv_write or the send thread while is_writing. */
     struct read_ahead ahead; /* Owned. Input that the owner has not been given yet. */
     struct budget_holder held;
+    struct sender_place sender;
     size_t reserved_size; /* Of the arriving request, when it was last granted memory; or 0. */
     uint64_t heard_ms;    /* When the last byte came. */
     uint64_t moved_ms;    /* When output was last empty or moved. */
