@@ -6,6 +6,7 @@
 #include "node/node.h"
 #include "node/raft/busy.h"
 #include "node/raft/memory_limits.h"
+#include "node/router/assembly.h"
 #include "node/router/fetching.h"
 #include "node/router/requests.h"
 
@@ -34,5 +35,12 @@ void node_memory_turn(struct node *node)
         busy_announce(node->groups);
     }
     fetching_poll_memory(node->router);
-    scatter_poll_memory(node->router);
+    assemblies_poll(node->router);
+}
+
+uint64_t node_memory_deadline(const struct node *node)
+{
+    const struct memory_ledger *ledger = node->ctx->ledger;
+    return ledger->capacity != 0 && assemblies_exist(node->router) ? ledger->tick_at_ms
+                                                                   : ledger_deadline(ledger);
 }

@@ -272,7 +272,7 @@ uint64_t node_next_deadline(const struct node *node)
     if (schedule_has_work(node->groups) || lanes_have_work(node->router)) {
         return node->ctx->now_ms;
     }
-    uint64_t at_ms = ledger_deadline(node->ctx->ledger);
+    uint64_t at_ms = node_memory_deadline(node);
     MEMBERSHIP_TASKS(NOTE_DEADLINE)
     REQUEST_TASKS(NOTE_DEADLINE)
     if (node->ctx->booted) {

@@ -1,5 +1,6 @@
 /* KEYS and RANDOMKEY: one SCAN after the other. */
 #include "base/check.h"
+#include "base/min_max.h"
 #include "base/os/heap.h"
 #include "base/prng.h"
 #include "db/machine/meter.h"
@@ -12,6 +13,7 @@
 #include "front/resp/topology.h"
 #include "node/context/facts.h"
 #include "node/control/health/routing.h"
+#include "node/router/assembly.h"
 
 /* Looked at by one request; other clients are served between two. */
 #define PAGE_COUNT        1000
@@ -40,6 +42,7 @@ struct key_walk {
     uint64_t memory_max; /* 0 = any. */
     bool is_asking;      /* An answer that comes meanwhile is looked at afterwards. */
     struct buf answer;
+    struct assembly assembly; /* Of `found`. */
     /* Of RANDOMKEY. `found` is the pick among the first SAMPLE_COUNT keys that it met. */
     struct prng prng;
     struct buf lap_pick; /* Printed: the pick among the keys met since the beginning, ... */
@@ -48,6 +51,7 @@ struct key_walk {
 
 static void free_walk(struct key_walk *walk)
 {
+    assembly_end(walk->router, &walk->assembly);
     buf_deinit(&walk->pattern);
     buf_deinit(&walk->found);
     buf_deinit(&walk->answer);
@@ -126,7 +130,27 @@ static bool sample_page(struct key_walk *walk, struct reader *keys)
     return is_enough || (walk->count > 0 && walk->pages >= SAMPLE_PAGES_MAX);
 }
 
-/* [cursor, keys], or an error. False: the walk has ended. */
+/* False: the walk waits for memory. One that is queued starts over, and holds nothing meanwhile. */
+static bool has_memory(struct key_walk *walk)
+{
+    const enum assembly_verdict verdict =
+        assembly_grow(walk->router, &walk->assembly, METER_REPLY_COPIES * buf_size(&walk->found),
+                      min_u64(walk->memory_max, METER_REPLY_COPIES * ALL_KEYS_SIZE_MAX));
+    if (verdict == ASSEMBLY_QUEUED) {
+        buf_deinit(&walk->found);
+        buf_deinit(&walk->answer);
+        walk->count = 0;
+        walk->cursor = 0;
+    }
+    return verdict == ASSEMBLY_GOES_ON;
+}
+
+static void on_memory(struct assembly *assembly)
+{
+    resp_task_yield(&LIST_ITEM(assembly, struct key_walk, assembly)->base);
+}
+
+/* [cursor, keys], or an error. False: the walk has ended, or waits for memory. */
 static bool take_page(struct key_walk *walk)
 {
     struct reader r = reader_of(buf_bytes(&walk->answer));
@@ -158,7 +182,7 @@ static bool take_page(struct key_walk *walk)
         end_with_error(walk, bytes_of_text("TOOBIG the keys that match exceed 64 MiB; use SCAN"));
         return false;
     }
-    return true;
+    return walk->wants_one || has_memory(walk);
 }
 
 static void on_page(struct node_request *request, struct bytes reply);
@@ -211,6 +235,7 @@ static struct key_walk *begin(struct call *call)
 {
     struct key_walk *walk = heap_alloc(sizeof *walk);
     walk->base = (struct resp_task){.run = run, .abandon = abandon};
+    walk->assembly.resume = on_memory;
     walk->router = call->resp->session->front->node->router;
     walk->memory_max = node_command_memory(call->resp->session->front->node->ctx);
     walk->keyspace = call->keyspace->id;

@@ -34,7 +34,7 @@ struct router {
     uint64_t last_request_id;
     struct list deadlines; /* Sorted by deadline. */
     struct list counting;
-    struct list gathering; /* Of scatter.c: replies that wait for memory. */
+    struct list assemblies; /* See assembly.h. */
     struct fetching fetching;
     keyspace_id cross_slot;              /* See keyspace_note_cross_slot. */
     struct map_change cross_slot_change; /* Records `cross_slot` in the cluster map. */

@@ -5,6 +5,7 @@
 #include "node/raft/changes.h"
 #include "node/raft/groups.h"
 #include "node/raft/replica.h"
+#include "node/router/assembly.h"
 #include "node/router/blocking/blocking.h"
 #include "node/router/cross_shard/adapter.h"
 #include "node/router/cross_shard/awaiting.h"
@@ -252,7 +253,7 @@ void requests_stop(struct router *router)
         }
         link = list_first(&router->deadlines);
     }
-    scatter_stop(router);
+    assemblies_stop(router);
     cross_shard_stop(router->cross_shard);
     long_scripts_deinit(router);
     resolver_deinit(router);

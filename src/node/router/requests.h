@@ -196,9 +196,4 @@ uint64_t expiring_deadline(struct router *router, struct replica *replica);
 /* Resumes the DUE reads whose wait may be over. */
 void expiring_applied(struct router *router, struct replica *replica);
 
-/* scatter.c: after each tick of the ledger, answers the large MGETs that have got their memory. */
-void scatter_poll_memory(struct router *router);
-/* Answers those that still wait. */
-void scatter_stop(struct router *router);
-
 #endif

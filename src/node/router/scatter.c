@@ -26,6 +26,7 @@
 #include "db/slot_set.h"
 #include "node/context/context.h"
 #include "node/raft/groups.h"
+#include "node/router/assembly.h"
 #include "node/router/pipeline_lanes.h"
 #include "node/router/private.h"
 #include "node/router/requests.h"
@@ -55,7 +56,7 @@ struct part {
 struct scatter {
     struct router *router;      /* Borrowed. */
     struct node_request *whole; /* Borrowed. */
-    struct list link;           /* In router->gathering while it waits for memory. */
+    struct assembly assembly;
     enum op op;
     enum spread spread;
     struct part *parts; /* Owned. */
@@ -72,7 +73,7 @@ struct scatter {
 
 static void scatter_free(struct scatter *scatter)
 {
-    list_remove(&scatter->link);
+    assembly_end(scatter->router, &scatter->assembly);
     for (size_t i = 0; i < scatter->part_count; i++) {
         buf_deinit(&scatter->parts[i].reply);
     }
@@ -276,19 +277,10 @@ static void gather_replicas(const struct scatter *scatter, struct buf *out)
 /* False while the copies of a large reply wait for memory. */
 static bool reserve_reply(struct scatter *scatter)
 {
-    struct memory_ledger *ledger = scatter->router->ctx->ledger;
-    if (scatter->value_bytes <= ledger_room(ledger, 0) ||
-        find_outcome(scatter, OUTCOME_REFUSED) != NULL) {
-        return true;
-    }
-    const ledger_claim_id claim = ledger_claim_of(CLAIM_GATHERING, scatter->parts[0].base.id);
-    if (!ledger_reserve(ledger, claim, scatter->value_bytes,
-                        scatter->value_bytes / (1 + METER_REPLY_COPIES))) {
-        list_append(&scatter->router->gathering, &scatter->link);
-        return false;
-    }
-    ledger_release(ledger, claim);
-    return true;
+    return scatter->value_bytes <= ledger_room(scatter->router->ctx->ledger, 0) ||
+           find_outcome(scatter, OUTCOME_REFUSED) != NULL ||
+           assembly_reserve(scatter->router, &scatter->assembly, scatter->value_bytes,
+                            scatter->value_bytes / (1 + METER_REPLY_COPIES));
 }
 
 static void gather(struct scatter *scatter)
@@ -314,6 +306,14 @@ static void gather(struct scatter *scatter)
     scatter_free(scatter);
     whole->done(whole, buf_bytes(&reply));
     buf_deinit(&reply);
+}
+
+static void on_memory(struct assembly *assembly)
+{
+    struct scatter *scatter = LIST_ITEM(assembly, struct scatter, assembly);
+    if (reserve_reply(scatter)) {
+        gather(scatter);
+    }
 }
 
 /* Submits what the window allows; `args` are those of all parts, part after part. */
@@ -571,7 +571,7 @@ bool scatter_submit(struct router *router, struct node_request *whole)
         return false;
     }
     struct scatter *scatter = heap_alloc(sizeof *scatter);
-    list_init(&scatter->link);
+    scatter->assembly.resume = on_memory;
     scatter->router = router;
     scatter->whole = whole;
     scatter->op = request.op;
@@ -609,34 +609,4 @@ bool scatter_submit(struct router *router, struct node_request *whole)
     submit_parts(scatter, args);
     heap_free(args);
     return true;
-}
-
-static void take_waiting(struct router *router, struct list *out)
-{
-    list_init(out);
-    while (!list_is_empty(&router->gathering)) {
-        struct list *link = router->gathering.next;
-        list_remove(link);
-        list_append(out, link);
-    }
-}
-
-void scatter_poll_memory(struct router *router)
-{
-    struct list waiting;
-    take_waiting(router, &waiting);
-    while (!list_is_empty(&waiting)) {
-        struct scatter *scatter = LIST_ITEM(waiting.next, struct scatter, link);
-        list_remove(&scatter->link);
-        if (reserve_reply(scatter)) {
-            gather(scatter);
-        }
-    }
-}
-
-void scatter_stop(struct router *router)
-{
-    while (!list_is_empty(&router->gathering)) {
-        gather(LIST_ITEM(router->gathering.next, struct scatter, link));
-    }
 }

@@ -18,7 +18,7 @@ struct router *router_new(struct node_context *ctx, struct links *links, struct 
     router->groups = groups;
     list_init(&router->deadlines);
     list_init(&router->counting);
-    list_init(&router->gathering);
+    list_init(&router->assemblies);
     list_init(&router->scan_snapshots);
     list_init(&router->inquiries);
     list_init(&router->deferred_reads);
