@@ -34,7 +34,8 @@ def fill(sweep, key, size):
 def commands_near_the_limit(sweep, budget, check):
     """The sweep's inputs are too large for most commands. These must all be served."""
     limit = min((budget - 16 * MIB) * 3 // 4, budget - 38 * MIB)
-    fill(sweep, "{a}sorted", limit * 0.9)
+    with sweep.while_filling():
+        fill(sweep, "{a}sorted", limit * 0.9)
     count = fill(sweep, "{a}copied", min(limit * 0.4, 60 * MIB))
     sort = ["{a}sorted", "ALPHA", "LIMIT", 0, 1]
     copy = ["COPY", "{a}copied", "{a}to", "REPLACE"]
@@ -48,23 +49,28 @@ def commands_near_the_limit(sweep, budget, check):
     sweep.must(["DEL", "{a}sorted", "{a}copied", "{a}to"])
 
 
-def under_pressure(mib, large, **choice):
+def under_pressure(mib, large, count=1, **choice):
     budget = mib * MIB
-    with Serve(1, ["--memory", budget, *OPTIONS, "--script-time-ms", 60000]) as nodes:
+    with Serve(count, ["--memory", budget, *OPTIONS, "--script-time-ms", 60000]) as nodes:
         nodes.start_all()
         sweep = Sweep(nodes.resp(1), large, budget=budget)
         # A client that has read a large reply is served while the clients' memory is full.
         sweep.must(["SET", "{a}to", ELEMENT * 4], ["GET", "{a}to"])
         with Pressure(nodes.resp(1), budget) as pressure:
+            sweep.while_filling = pressure.paused
+
             def check(what):
-                expect_within(nodes, 1, what, budget)
+                for node in nodes.all_nodes():
+                    expect_within(nodes, node, f"node {node}, {what}", budget)
                 pressure.check()
             commands_near_the_limit(sweep, budget, check)
             refused = sweep.run(None, check, **choice) if large else 0
         check("the end")
-        note(f"peak {peak(nodes, 1) >> 20} of {mib} MiB; {refused} commands refused, "
+        peaks = ", ".join(str(peak(nodes, node) >> 20) for node in nodes.all_nodes())
+        note(f"peak {peaks} of {mib} MiB; {refused} commands refused, "
              f"{metric(nodes, 'quorate_memory_waits_total'):.0f} waits; {pressure.writes} writes "
-             f"and {pressure.pings} PINGs beside, the longest {pressure.longest_ping_s:.2f} s")
+             f"and {pressure.pings} PINGs beside, the longest {pressure.longest_ping_s:.2f} s; "
+             f"{pressure.closed_writers} writers closed")
         expect(pressure.writes > 0 and pressure.pings > 0, "the other clients were not served")
         expect(pressure.closed_writers <= 1 + pressure.writes // 100, "writers were closed")
 
@@ -79,6 +85,12 @@ for size in (80, 256, 1024):
         lambda mib=size: under_pressure(mib, ["list"], only=SAMPLE))
     case(f"the whole sweep stays within {size}M under pressure", long_only=True)(
         lambda mib=size: under_pressure(mib, tuple(COUNTERS), is_short=mib > 80))
+
+
+@case("all of three nodes stay within 80M under pressure, also those that follow or forward",
+      long_only=True)
+def replicated():
+    under_pressure(80, ["list"], count=3, only=SAMPLE)
 
 
 @case("while an entry waits for a script's memory, PING and a third shard are served")

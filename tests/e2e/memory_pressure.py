@@ -3,6 +3,7 @@
 The writers' values are large and do not compress, so flushes and compactions run all the time.
 One more client sends PING. All keys are in the shard of the tag {b}, away from the sweep's inputs.
 """
+import contextlib
 import os
 import random
 import socket
@@ -24,6 +25,7 @@ class Pressure:
         self.value = os.urandom(budget // 200)
         self.key_count = 100
         self.ended = threading.Event()
+        self.is_paused = False
         self.failures = []
         self.writes = self.pings = self.closed_writers = 0
         self.longest_ping_s = 0.0
@@ -37,7 +39,8 @@ class Pressure:
             try:
                 with Resp(self.port, 300) as client:
                     while not self.ended.wait(self.pause_s):
-                        step(client)
+                        if not self.is_paused or step == self.ping:
+                            step(client)
             except Exception as error:  # `check` reports it in the test's thread.
                 is_closed = isinstance(error, (ConnectionResetError, BrokenPipeError, EOFError))
                 if not is_closed or step != self.write:
@@ -74,6 +77,15 @@ class Pressure:
         equal(client.command("PING"), "PONG")
         self.longest_ping_s = max(self.longest_ping_s, time.monotonic() - began)
         self.pings += 1
+
+    @contextlib.contextmanager
+    def paused(self):
+        """For writing gigabytes of input, which would take hours beside the other writers."""
+        self.is_paused = True
+        yield
+        self.is_paused = False
+        writes = self.writes
+        wait_until(lambda: self.failures or self.writes >= writes + 2 * WRITERS, 300, "they write")
 
     def check(self):
         equal(self.failures, [])

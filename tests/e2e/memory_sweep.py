@@ -5,6 +5,7 @@ turn, and `@to` is a key that does not exist. `@strings` is the names of all lar
 an element of the collections, and `@value` a value of the largest size. `WORD*N` repeats a word,
 or words with commas between them, and a `%` in them counts. A line with `!` destroys its input.
 """
+import contextlib
 import hashlib
 import pathlib
 import re
@@ -154,6 +155,7 @@ class Sweep:
         self.counts = {kind: 2 * budget // element_size + 1 if kind in large else 20
                        for kind in COUNTERS}
         self.dump = b""
+        self.while_filling = contextlib.nullcontext
 
     def call(self, *commands):
         """The last reply, or the first error. A node whose disk lags may answer BUSY."""
@@ -220,7 +222,8 @@ class Sweep:
         kinds = [kind for kind in COUNTERS if "@" + kind in line.split()]
         for kind, size in zip(kinds, self.sizes(kinds)):
             if size < self.counts[kind] * 0.9:
-                self.fill(kind)
+                with self.while_filling():
+                    self.fill(kind)
         before = self.sizes(kinds)
         target = "{b}to" if way == "across shards" else "{a}to"
         words = [part for word in line.split() for part in self.expand(word, target)]
