@@ -395,7 +395,8 @@ static void check_node(struct host *host, bool is_healthy)
         .groups = host_group_count(host)};
     struct node_load load;
     node_load(host->node, &load);
-    /* Long polls have an allowance of their own. */
+    /* Long polls have an allowance of their own, and so has one large request. */
+    load.request_bytes -= requests_load(host->node->router).large_bytes;
     const size_t polls = requests_load(host->node->router).poll_count;
     load.requests -= polls < world->options.parked_max ? polls : world->options.parked_max;
     for (size_t i = 0; i < limits.groups; i++) {

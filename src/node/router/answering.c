@@ -35,6 +35,17 @@ void request_unlink_state(struct router *router, struct node_request *request)
     hash_link_remove(&request->id_link);
 }
 
+static void uncount(struct router *router, const struct node_request *request)
+{
+    Q_CHECK(router->request_count > 0 && router->request_bytes >= request->body_size);
+    router->request_bytes -= request->body_size;
+    router->request_count--;
+    router->poll_count -= op_has(request->request.op, COMMAND_POLLS);
+    if (router->large_request == request) {
+        router->large_request = NULL;
+    }
+}
+
 void request_unlink(struct router *router, struct node_request *request)
 {
     counting_stop(request);
@@ -43,13 +54,9 @@ void request_unlink(struct router *router, struct node_request *request)
     }
     request_unlink_state(router, request);
     list_remove(&request->deadline_link);
-    const size_t size = request->body_size;
-    Q_CHECK(router->request_count > 0 && router->request_bytes >= size);
-    router->request_bytes -= size;
+    uncount(router, request);
     request_body_release(request);
     request_move(request, REQUEST_DONE);
-    router->request_count--;
-    router->poll_count -= op_has(request->request.op, COMMAND_POLLS);
 }
 
 void request_enter_transaction(struct router *router,
@@ -60,9 +67,7 @@ void request_enter_transaction(struct router *router,
     request_move(request, REQUEST_TRANSACTING);
     request->member = member;
     list_remove(&request->deadline_link);
-    router->request_bytes -= request->body_size;
-    router->request_count--;
-    router->poll_count -= op_has(request->request.op, COMMAND_POLLS);
+    uncount(router, request);
 }
 
 void request_leave_transaction(struct router *router, struct node_request *request)

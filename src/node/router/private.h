@@ -31,6 +31,8 @@ struct router {
     size_t request_count;
     size_t poll_count;    /* Those among them with COMMAND_POLLS. */
     size_t request_bytes; /* The sum of their body_size. */
+    /* One of more than half the limit on those bytes, which does not count toward it; or NULL. */
+    const struct node_request *large_request;
     uint64_t last_request_id;
     struct list deadlines; /* Sorted by deadline. */
     struct list counting;

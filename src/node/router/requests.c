@@ -39,10 +39,27 @@ void request_set_deadline(struct router *router, struct node_request *request, u
     list_append(before, &request->deadline_link);
 }
 
+static size_t large_bytes(const struct router *router)
+{
+    return router->large_request != NULL ? router->large_request->body_size : 0;
+}
+
+/* One large request is left out, because it reserves from the memory ledger. Otherwise it would be
+ * refused beside any other, and all others would be refused while it waits. */
+Q_NOINLINE static bool exceeds_bytes(struct router *router,
+                                     const struct node_request *request,
+                                     size_t bytes_max)
+{
+    if (router->large_request == NULL && request->body_size > bytes_max / 2) {
+        router->large_request = request;
+    }
+    return router->request_bytes - large_bytes(router) > bytes_max;
+}
+
 /* A lone request is never too large. Steps that release locks, and SCRIPT KILL, have a reserve: the
  * requests that fill the node may be waiting for them. Long polls count only against other polls,
  * because a change feed keeps one waiting for each shard all the time. */
-static bool is_full(const struct router *router, const struct node_request *request)
+static bool is_full(struct router *router, const struct node_request *request)
 {
     const size_t count = router->request_count -
                          (op_has(request->request.op, COMMAND_POLLS) ? 0 : router->poll_count);
@@ -53,7 +70,8 @@ static bool is_full(const struct router *router, const struct node_request *requ
                                  ? router->ctx->options.waiting_bytes_max
                                  : WAITING_BYTES_MAX;
     return count > router->ctx->options.parked_max ||
-           (router->request_bytes > bytes_max && count > 1);
+           (router->request_bytes > bytes_max / 2 && exceeds_bytes(router, request, bytes_max) &&
+            count > 1);
 }
 
 Q_NOINLINE void request_encode_token(struct router *router, struct node_request *request)
@@ -248,5 +266,6 @@ struct request_load requests_load(const struct router *router)
 {
     return (struct request_load){.count = router->request_count,
                                  .poll_count = router->poll_count,
-                                 .bytes = router->request_bytes};
+                                 .bytes = router->request_bytes,
+                                 .large_bytes = large_bytes(router)};
 }

@@ -250,6 +250,30 @@ TEST(the_node_takes_as_many_bytes_of_requests_as_it_may_or_one_request)
     }
 }
 
+TEST(one_large_request_and_small_ones_do_not_refuse_each_other)
+{
+    struct world world;
+    struct answer answers[5] = {0};
+    char value[3001] = {0};
+    memset(value, 'v', 3000);
+    world_open(&world, 2);
+    world_crash(&world, 2, 0);
+    world.places[1].node->ctx->options.waiting_bytes_max = 1000;
+    answer_set(&world, 1, &answers[0], "k", "small");
+    answer_set(&world, 1, &answers[1], "k", value);
+    answer_set(&world, 1, &answers[2], "k", "small");
+    EXPECT(answers[0].count + answers[1].count + answers[2].count == 0);
+    answer_set(&world, 1, &answers[3], "k", value);
+    EXPECT(answer_starts(&answers[3], "BUSY too many requests are in flight on this node"));
+    router_cancel(world.places[1].node->router, &answers[1].request);
+    answer_set(&world, 1, &answers[4], "k", value);
+    EXPECT(answers[4].count == 0);
+    world_close(&world);
+    for (size_t i = 0; i < 5; i++) {
+        answer_deinit(&answers[i]);
+    }
+}
+
 /* A device that hangs for minutes: what it holds back does not pile up without end. */
 TEST(messages_that_wait_for_the_log_device_are_bounded)
 {
@@ -695,6 +719,7 @@ TEST_MAIN(CASE(before_the_cluster_has_formed_a_request_waits_until_its_deadline)
           CASE(a_write_whose_entry_was_replaced_is_done_under_the_next_leader),
           CASE(the_node_takes_as_many_requests_as_it_may_and_not_one_more),
           CASE(the_node_takes_as_many_bytes_of_requests_as_it_may_or_one_request),
+          CASE(one_large_request_and_small_ones_do_not_refuse_each_other),
           CASE(messages_that_wait_for_the_log_device_are_bounded),
           CASE(a_leader_takes_no_more_uncommitted_bytes_than_the_limit),
           CASE(dbsize_counts_in_slices_what_there_was_when_it_began),
