@@ -28,7 +28,8 @@ groups:
         annotations:
           summary: "Shards of {{ $labels.job }} have replicas that are down, behind or missing. `quorate status` names them; ask `quorate member may-stop` before you stop a node."
       - alert: QuorateSnapshotFailing
-        expr: max by (job, node) (changes(quorate_refill_snapshot_attempts[30m]) > 2 and quorate_refill_snapshot_attempts > 2)
+        # A large snapshot is repeated up to ten minutes after it has failed.
+        expr: max by (job, node) (changes(quorate_refill_snapshot_attempts[1h]) > 2 and quorate_refill_snapshot_attempts > 2)
         for: 1m
         annotations:
           summary: "Snapshots for node {{ $labels.node }} keep failing: `quorate doctor` says why."

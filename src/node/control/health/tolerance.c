@@ -49,7 +49,9 @@ struct fault_tolerance node_fault_tolerance(const struct control *control)
         for (size_t j = 0; j < shard->replicas.count; j++) {
             const enum replica_state state =
                 node_replica_health(control, shard, shard->replicas.nodes[j]).state;
-            current += state == REPLICA_CURRENT;
+            /* A node without peers makes no reports. */
+            current +=
+                state == REPLICA_CURRENT || (state == REPLICA_UNREPORTED && map->node_count == 1);
             tolerance.behind += state != REPLICA_CURRENT && state < REPLICA_UNREPORTED;
         }
         tolerance.degraded += current < count_wanted(map, shard);
