@@ -70,6 +70,38 @@ static void probe_leaving(struct seating *seating)
     }
 }
 
+/* ---- what the wish was made from ---- */
+
+static uint16_t read_targets(const struct seating *seating,
+                             struct cluster_members out_targets[SEATING_SHARDS_MAX])
+{
+    uint16_t count = 0;
+    while (count < SEATING_SHARDS_MAX &&
+           node_seats_of(seating->control->ctx, cluster_name_bytes(&seating->keyspace), count,
+                         &out_targets[count])) {
+        count++;
+    }
+    return count;
+}
+
+/* Ends the wish, and returns true, if the targets have changed in a way that it does not know. */
+static bool ends_as_overtaken(struct seating *seating)
+{
+    struct cluster_members targets[SEATING_SHARDS_MAX];
+    const uint16_t count = read_targets(seating, targets);
+    bool is_known = count == seating->known_count;
+    for (size_t i = 0; i < count && is_known; i++) {
+        is_known = cluster_members_same(&targets[i], &seating->known[i]) ||
+                   (count == seating->shard_count &&
+                    cluster_members_same(&targets[i], &seating->shards[i]));
+    }
+    if (is_known || seating->known_count == 0) {
+        return false;
+    }
+    finish(seating, Q_ESTALE, "somebody else has changed the shards meanwhile");
+    return true;
+}
+
 /* ---- the plan ---- */
 
 /* Asks the members of which it is not known yet whether they are alive. True: there are none. */
@@ -92,6 +124,7 @@ static void make_plan(struct seating *seating)
 {
     const int result = is_everyone_known(seating) ? seating->plan(seating) : Q_EAGAIN;
     seating->is_planned = result == Q_OK;
+    seating->known_count = read_targets(seating, seating->known);
     seating->again_ms = seating->control->ctx->now_ms + (result == Q_OK ? SOON_MS : PLAN_AGAIN_MS);
     if (result != Q_OK && result != Q_EAGAIN) {
         finish(seating, result, seating->text);
@@ -113,8 +146,11 @@ static void answered(struct map_change *change)
     seating->map_version = change->version;
     if (seating->telling == TELLS_RESHARD) {
         seating->has_resharded = true;
+        seating->known_count = seating->shard_count;
+        memcpy(seating->known, seating->shards, sizeof seating->known);
     } else if (seating->telling < SEATING_SHARDS_MAX) {
         seating->has_told[seating->telling] = true;
+        seating->known[seating->telling] = seating->shards[seating->telling];
     }
 }
 
@@ -235,6 +271,9 @@ static bool is_told(struct seating *seating,
         }
         if (seating->has_told[shard->index]) {
             finish(seating, Q_ESTALE, "somebody else has changed the members of the same shard");
+            return false;
+        }
+        if (ends_as_overtaken(seating)) {
             return false;
         }
         const struct cluster_command command = {
@@ -427,7 +466,7 @@ static void go_on(struct seating *seating)
     if (keyspace->shard_count != seating->shard_count) {
         if (seating->has_resharded) {
             finish(seating, Q_ESTALE, "somebody else has asked for another number of shards");
-        } else {
+        } else if (!ends_as_overtaken(seating)) {
             ask_for_reshard(seating, keyspace);
         }
         return;
@@ -583,6 +622,7 @@ void node_seat(struct control *control, struct seating *seating)
     seating->began_ms = control->ctx->now_ms;
     seating->named_at_ms = seating->named_at_ms != 0 ? seating->named_at_ms : seating->began_ms;
     seating->is_planned = seating->plan == NULL;
+    seating->known_count = read_targets(seating, seating->known);
     seating->are_gone = false;
     (void)snprintf(seating->text, sizeof seating->text,
                    "it is not known yet which nodes are alive");

@@ -17,7 +17,8 @@
  * on.
  *
  * Whoever finds that another one has changed what was done here gives up: two that want different
- * things would go on for ever.
+ * things would go on for ever. A wish also gives up before it overwrites a change that was made
+ * after it, such as a reshard that it had to wait for: that would unseat nodes it did not know of.
  *
  * When the time is over, what was begun goes on without anybody who waits for it.
  */
@@ -74,7 +75,10 @@ struct seating {
     bool is_asking;
     bool has_resharded;
     bool has_told[SEATING_SHARDS_MAX]; /* A TARGET for it was taken. */
-    size_t telling;                    /* What the change under way is about: a shard by index. */
+    /* The shards' targets as the wish found them, or has set them since. */
+    uint16_t known_count;
+    struct cluster_members known[SEATING_SHARDS_MAX];
+    size_t telling; /* What the change under way is about: a shard by index. */
     struct map_change change;
 };
 

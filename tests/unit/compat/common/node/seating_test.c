@@ -256,6 +256,32 @@ TEST(two_that_want_different_things_do_not_go_on_for_ever)
     world_close(&world);
 }
 
+/* The second wish is made while the map still shows two shards, and knows nothing of node 5. */
+static void expect_reshard_stays(uint16_t second_count)
+{
+    struct wish first = {.seating.shards = {pair(1, 2), pair(3, 4), pair(5, NODE_NONE)}};
+    struct wish second = {.seating.shards = {pair(1, NODE_NONE), pair(3, 4), pair(2, NODE_NONE)}};
+    open_world();
+    root_run_for(&world, 3000);
+    world_crash(&world, 4, 0); /* The reshard waits for it. */
+    wish_begin(&first, 1, 3, 1000);
+    wait_for(&first);
+    REQUIRE(first.seating.result == Q_EUNAVAILABLE);
+    wish_begin(&second, 2, second_count, PATIENCE_MS);
+    root_start(&world, 4);
+    wait_for(&second);
+    REQUIRE(second.seating.result == Q_ESTALE);
+    REQUIRE(has_seats(0, pair(1, 2)) && has_seats(2, pair(5, NODE_NONE)));
+    world_close(&world);
+}
+
+TEST(a_wish_does_not_undo_the_reshard_that_it_waited_for)
+{
+    (void)state_;
+    expect_reshard_stays(3);
+    expect_reshard_stays(2);
+}
+
 TEST(who_lost_interest_is_not_called)
 {
     struct wish wish = {0};
@@ -292,4 +318,5 @@ TEST_MAIN(CASE(a_node_that_only_others_reach_is_named_alive),
           CASE(a_last_replica_that_was_named_alive_is_awaited_until_it_is_named_dead),
           CASE(who_is_away_is_waited_for_and_the_owner_is_told),
           CASE(two_that_want_different_things_do_not_go_on_for_ever),
+          CASE(a_wish_does_not_undo_the_reshard_that_it_waited_for),
           CASE(who_lost_interest_is_not_called))
