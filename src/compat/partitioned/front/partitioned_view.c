@@ -39,7 +39,7 @@ struct view_change {
     struct front *front;       /* Borrowed. */
     struct http_session *http; /* Who waits for the answer; NULL = nobody any more. */
     bool is_add;
-    node_id node;
+    node_id node; /* NODE_NONE in a removal: it has left, and only a merge remains. */
     char peer[NODE_ADDRESS_SIZE_MAX];
     uint64_t named_at_ms;
     uint64_t answer_at_ms;
@@ -97,6 +97,10 @@ static void answer(struct http_session *http,
                    bool is_add,
                    node_id node)
 {
+    if (node == NODE_NONE) {
+        partitioned_refuse(http, 404, "node is not in the view");
+        return;
+    }
     uint16_t number = 0;
     json_t *json = json_pack("{s:s}", "msg", "success");
     if (is_add && partitioning_find(partitions, node, &number)) {
@@ -154,7 +158,8 @@ static void follow_empty_restart(struct view_change *change, const struct partit
     const struct cluster_map *map = node_map(change->front->node->ctx);
     const struct cluster_node *last = cluster_map_node_by_peer(map, bytes_of_text(change->peer));
     uint16_t number = 0;
-    if (!change->is_add && last != NULL && !partitioning_find(partitions, change->node, &number) &&
+    if (!change->is_add && change->node != NODE_NONE && last != NULL &&
+        !partitioning_find(partitions, change->node, &number) &&
         (change->http != NULL || cluster_map_node(map, change->node) != NULL)) {
         change->node = last->id;
     }
@@ -223,7 +228,8 @@ static void on_alone(struct going_alone *going, bool is_alone)
 static bool go_on_alone(struct view_change *change)
 {
     struct front *front = change->front;
-    if (change->is_add || change->http == NULL || node_sees_majority(front->node->control) ||
+    if (change->is_add || change->node == NODE_NONE || change->http == NULL ||
+        node_sees_majority(front->node->control) ||
         !node_can_go_on_alone(front->node->ctx, change->node) ||
         leaver_is_needed(front->node->control, change->node, change->named_at_ms)) {
         return false;
@@ -243,6 +249,9 @@ static void on_seated(struct seating *seating)
     }
     /* Each wish is made from a map, so a refusal also means that the map has changed. */
     const bool is_outdated = result == Q_ESTALE || result == Q_EINVAL;
+    if (result == Q_ESTALE) {
+        change->has_seated = false; /* Even if nothing is left to change, keys may be moving. */
+    }
     if (result == Q_OK || (is_outdated && ++change->tries < TRIES_MAX)) {
         go_on(change);
         return;
@@ -361,16 +370,12 @@ static void start(struct http_session *http, bool is_add, node_id node, const ch
     }
 }
 
-/* A change whose node crashed can leave one partition too many. The client's repeated request finds
- * nothing to add or remove, and resumes that step. */
-static void resume_merge(struct front *front, const struct partitioning *partitions)
+/* An interrupted change can leave one partition too many. The client's repeated request finds
+ * nothing to add or remove, and must not get a final answer before that step is done. */
+static bool needs_merge(const struct partitioning *partitions)
 {
     struct partitioning merged = *partitions;
-    if (front->view_change == NULL && partitioning_merge(&merged)) {
-        front->view_change = heap_alloc(sizeof *front->view_change);
-        *front->view_change = (struct view_change){.front = front, .is_in_background = true};
-        go_on(front->view_change);
-    }
+    return partitioning_merge(&merged);
 }
 
 void partitioned_update_view(struct http_session *http, const struct partitioning *partitions)
@@ -385,18 +390,16 @@ void partitioned_update_view(struct http_session *http, const struct partitionin
     const node_id node =
         is_add || seated != NODE_NONE ? seated : find_half_removed(front->node->ctx, peer);
     struct partitioning without = *partitions;
-    if (is_add && node != NODE_NONE && is_replica(front->node->ctx, node)) {
-        answer(http, partitions, true, node);
-        resume_merge(front, partitions);
-    } else if (!is_add && node == NODE_NONE) {
-        partitioned_refuse(http, 404, "node is not in the view");
-        resume_merge(front, partitions);
+    const bool is_done =
+        is_add ? node != NODE_NONE && is_replica(front->node->ctx, node) : node == NODE_NONE;
+    if (is_done && !needs_merge(partitions)) {
+        answer(http, partitions, is_add, node);
     } else if (!is_add && seated != NODE_NONE && !partitioning_remove(&without, node)) {
         partitioned_refuse(http, 409, "the last node cannot be removed");
     } else if (front->view_change != NULL && !front->view_change->is_in_background) {
         partitioned_refuse(http, 503, "another view change is under way");
     } else if (!node_sees_majority(front->node->control) &&
-               (is_add || !node_can_go_on_alone(front->node->ctx, node))) {
+               (is_add || is_done || !node_can_go_on_alone(front->node->ctx, node))) {
         node_ask_silent(front->node->control);
         partitioned_refuse(http, 503, VIEW_NO_QUORUM);
     } else {

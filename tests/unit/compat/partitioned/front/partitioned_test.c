@@ -328,8 +328,17 @@ TEST(a_repeated_removal_dissolves_the_partition_that_an_interrupted_one_left)
     EXPECT(partitioning_take(&there, 4));
     bench->node.map->nodes[3] = bench->node.map->nodes[--bench->node.map->node_count];
     ask(bench, "PUT /kvs/view_update", "ip_port=n4:8080&type=remove");
-    EXPECT(answered(bench, 404, "{\"msg\":\"error\""));
+    EXPECT(buf_size(session_output(bench->session)) == 0);
+    end_wish(Q_EUNAVAILABLE, "no leader");
+    EXPECT(answered(bench, 503, "{\"msg\":\"error\",\"error\":\"no leader\"}"));
+    end_wish(Q_EUNAVAILABLE, "no leader");
+    bench->node.status.peers[0].heard = false;
+    ask(bench, "PUT /kvs/view_update", "ip_port=n4:8080&type=remove");
+    EXPECT(answered(bench, 503, "{\"msg\":\"error\",\"error\":\"no quorum for view changes\"}"));
+    bench->node.status.peers[0].heard = true;
+    ask(bench, "PUT /kvs/view_update", "ip_port=n4:8080&type=remove");
     end_wish(Q_OK, "");
+    EXPECT(answered(bench, 404, "{\"msg\":\"error\",\"error\":\"node is not in the view\"}"));
     EXPECT(there.count == 2 && wish == NULL && bench->front.view_change == NULL);
     bench_free(bench);
 }
