@@ -222,6 +222,7 @@ void groups_add(struct groups *groups, struct replica *replica)
 {
     struct route *route = groups_route(groups, replica->group);
     Q_CHECK(route != NULL && route->replica == NULL);
+    groups->has_taken_part = node_takes_part(groups);
     route->replica = replica;
     route->announced = NODE_NONE; /* No notice updates it from now on. */
     size_t place = groups->replica_count++;
@@ -267,12 +268,12 @@ bool groups_any_takes_part(const struct groups *groups)
     while (place < groups->replica_count && !lets_node_take_part(groups->replicas[place])) {
         place++;
     }
-    return place < groups->replica_count || place == 0;
+    return place < groups->replica_count || place == 0 || groups->has_taken_part;
 }
 
 bool groups_take_part(const struct groups *groups)
 {
-    for (size_t i = 0; i < groups->replica_count; i++) {
+    for (size_t i = 0; i < groups->replica_count && !groups->has_taken_part; i++) {
         if (!lets_node_take_part(groups->replicas[i])) {
             return false;
         }

@@ -69,6 +69,9 @@ struct groups {
     uint64_t lives_at_ms;        /* When `lives` is checked next. */
     uint64_t was_busy_at_ms;     /* When the event loop last resumed after a stall. */
     uint64_t was_busy_before_ms; /* The previous value of `was_busy_at_ms`. */
+    /* The node took part when a replica was added: rollback checks hold up only their own groups.
+     */
+    bool has_taken_part;
     uint64_t log_bytes;          /* Of the logs of all replicas. */
     struct list streams;         /* Snapshots being sent: struct snapshot_sender, owned. */
     struct list streams_wanted;  /* Replicas that wait to send a snapshot, oldest first. */

@@ -97,6 +97,32 @@ TEST(a_replica_that_starts_late_in_a_keyspace_without_writes_can_write)
     loose_close();
 }
 
-TEST_MAIN(CASE(a_replica_that_starts_late_in_a_keyspace_without_writes_can_write),
+static void shorten_dead_after(const struct world_place *place, struct node_options *options)
+{
+    (void)place;
+    options->dead_after_ms = 2000;
+}
+
+/* Node 4 replaces a silent voter, whose answer its new replica awaits for the whole grace. */
+TEST(a_new_raft_replica_does_not_stop_a_running_node)
+{
+    loose_open_tweaked(4, 3, shorten_dead_after);
+    const struct node *fourth = loose_node(4);
+    REQUIRE(groups_replica(fourth->groups, CLUSTER_GROUP_ROOT) == NULL);
+    for (node_id other = 1; other <= 4; other++) {
+        world_cut(&world, 3, other, other != 3);
+    }
+    for (int i = 0; i < 30000 && groups_replica(fourth->groups, CLUSTER_GROUP_ROOT) == NULL; i++) {
+        root_step(&world);
+    }
+    const struct replica *added = groups_replica(fourth->groups, CLUSTER_GROUP_ROOT);
+    REQUIRE(added != NULL && !added->resume.is_done);
+    EXPECT(leaderless_shards_may_run(fourth->leaderless));
+    EXPECT(groups_any_takes_part(fourth->groups));
+    loose_close();
+}
+
+TEST_MAIN(CASE(a_new_raft_replica_does_not_stop_a_running_node),
+          CASE(a_replica_that_starts_late_in_a_keyspace_without_writes_can_write),
           CASE(alone_it_serves_level_one_and_its_raft_groups_stay_silent),
           CASE(an_old_copy_that_has_written_alone_is_stopped_when_it_meets_a_peer))
