@@ -1,6 +1,7 @@
 #include "cli/resp_connection.h"
 
 #include "base/err.h"
+#include "base/min_max.h"
 #include "base/os/clock.h"
 #include "base/os/heap.h"
 #include "cli/cli_tls.h"
@@ -13,6 +14,8 @@
 
 /* The timeout of a send holds for each step, so that a slow link can carry a large batch. */
 #define SEND_STEP ((size_t)256 * 1024)
+/* The longest wait for a login at a node that answers other connections. */
+#define LOGIN_MS_MAX 60000
 
 int resp_connection_send(struct resp_connection *connection, struct bytes commands, int timeout_ms)
 {
@@ -46,7 +49,9 @@ int resp_connection_next(struct resp_connection *connection, int timeout_ms)
     int result =
         buf_size(&connection->in) > 0 ? scan(&scanner, buf_bytes(&connection->in)) : Q_EAGAIN;
     while (result == Q_EAGAIN) {
-        if (socket_receive(&connection->transport, &connection->in, until_ms) != Q_OK) {
+        const int err = socket_receive(&connection->transport, &connection->in, until_ms);
+        if (err != Q_OK) {
+            errno = err == Q_EAGAIN ? ETIMEDOUT : errno;
             return Q_EUNKNOWN;
         }
         result = scan(&scanner, buf_bytes(&connection->in));
@@ -72,20 +77,32 @@ int resp_connection_wait(struct resp_connection *connection, int timeout_ms)
                           clock_monotonic_ms() + (uint64_t)timeout_ms);
 }
 
-int resp_connection_ask(struct resp_connection *connection,
+static int send_command(struct resp_connection *connection,
                         const struct bytes *words,
                         size_t count,
                         int timeout_ms)
 {
     struct buf command = {0};
     resp_command(&command, words, count);
-    int result = resp_connection_send(connection, buf_bytes(&command), timeout_ms);
+    const int result = resp_connection_send(connection, buf_bytes(&command), timeout_ms);
     buf_deinit(&command);
-    if (result == Q_OK) {
-        result = resp_connection_next(connection, timeout_ms);
-    }
+    return result;
+}
+
+static int take_only_reply(struct resp_connection *connection, int timeout_ms)
+{
+    const int result = resp_connection_next(connection, timeout_ms);
     const bool is_alone = connection->reply_size == buf_size(&connection->in);
     return result == Q_OK && !is_alone ? Q_EPROTO : result; /* Nothing else was asked. */
+}
+
+int resp_connection_ask(struct resp_connection *connection,
+                        const struct bytes *words,
+                        size_t count,
+                        int timeout_ms)
+{
+    const int result = send_command(connection, words, count, timeout_ms);
+    return result == Q_OK ? take_only_reply(connection, timeout_ms) : result;
 }
 
 int resp_connection_negotiate_options(struct resp_connection *connection, int timeout_ms)
@@ -149,16 +166,14 @@ static bool is_denied(const struct resp_connection *connection)
            resp_connection_failed(connection, "NOPERM");
 }
 
-int resp_connection_prepare(struct resp_connection *connection,
-                            const struct bytes *words,
-                            size_t count,
-                            int timeout_ms,
-                            char *error,
-                            size_t error_size)
+/* Judges the `result` of a command that sets a connection up. errno was 0 before that command. */
+static int judge_setup(const struct resp_connection *connection,
+                       int result,
+                       int timeout_ms,
+                       char *error,
+                       size_t error_size)
 {
     const char *address = connection->address;
-    errno = 0;
-    const int result = resp_connection_ask(connection, words, count, timeout_ms);
     if (result != Q_OK && errno == EPROTO) { /* TLS 1.3 refuses a client only now. */
         (void)snprintf(error, error_size, "no TLS connection to %s: %s", address,
                        transport_failure(&connection->transport, EPROTO));
@@ -166,6 +181,17 @@ int resp_connection_prepare(struct resp_connection *connection,
     }
     if (resp_connection_failed(connection, "ERR this port requires TLS")) {
         (void)snprintf(error, error_size, "%s requires TLS" CLI_TLS_HINT, address);
+        return Q_EUNAVAILABLE;
+    }
+    if (result == Q_EUNKNOWN && errno == ETIMEDOUT) {
+        (void)snprintf(error, error_size, "no answer from %s within %d ms", address, timeout_ms);
+        return Q_EUNAVAILABLE;
+    }
+    if (result == Q_EUNKNOWN && buf_size(&connection->in) == 0) {
+        (void)snprintf(error, error_size,
+                       "%s hung up without an answer: it has stopped, has no room for another "
+                       "client, or is no Redis server",
+                       address);
         return Q_EUNAVAILABLE;
     }
     if (result != Q_OK) {
@@ -181,6 +207,18 @@ int resp_connection_prepare(struct resp_connection *connection,
     (void)snprintf(error, error_size, "%.*s%s", (int)answer.size, (const char *)answer.data,
                    is_about_user ? CREDENTIALS_HINT : "");
     return resp_connection_may_retry(connection) ? Q_EUNAVAILABLE : Q_EINVAL;
+}
+
+int resp_connection_prepare(struct resp_connection *connection,
+                            const struct bytes *words,
+                            size_t count,
+                            int timeout_ms,
+                            char *error,
+                            size_t error_size)
+{
+    errno = 0;
+    const int result = resp_connection_ask(connection, words, count, timeout_ms);
+    return judge_setup(connection, result, timeout_ms, error, error_size);
 }
 
 int resp_connection_select(struct resp_connection *connection,
@@ -235,6 +273,56 @@ int resp_connection_dial_with(const char *address,
     return Q_OK;
 }
 
+static int ms_until(uint64_t at_ms)
+{
+    return (int)(at_ms - min_u64(at_ms, clock_monotonic_ms()));
+}
+
+/* Any reply counts, NOAUTH too. */
+static bool answers_ping(const char *address, uint64_t until_ms)
+{
+    const struct bytes ping = bytes_of_text("PING");
+    struct resp_connection *probe = NULL;
+    char error[200];
+    const bool answers =
+        resp_connection_dial(address, ms_until(until_ms), &probe, error, sizeof error) == Q_OK &&
+        resp_connection_ask(probe, &ping, 1, ms_until(until_ms)) == Q_OK;
+    resp_connection_free(probe);
+    return answers;
+}
+
+/* A busy node takes seconds to hash a password. So the timeout begins again whenever the node
+ * answers a second connection, and a node that hangs costs no extra time. */
+static int log_in(struct resp_connection *connection,
+                  const struct bytes words[3],
+                  int timeout_ms,
+                  char *error,
+                  size_t error_size)
+{
+    const uint64_t began_ms = clock_monotonic_ms();
+    uint64_t until_ms = began_ms + (uint64_t)timeout_ms;
+    errno = 0;
+    int result = send_command(connection, words, 3, timeout_ms);
+    while (result == Q_OK && resp_connection_wait(connection, timeout_ms / 2) == Q_EAGAIN) {
+        if (!answers_ping(connection->address, until_ms)) {
+            errno = 0;
+            break;
+        }
+        if (clock_monotonic_ms() >= began_ms + max_u64(LOGIN_MS_MAX, (uint64_t)timeout_ms)) {
+            (void)snprintf(error, error_size,
+                           "%s is too busy to check the password: it is short of CPU time, or "
+                           "other logins come first",
+                           connection->address);
+            return Q_EUNAVAILABLE;
+        }
+        until_ms = clock_monotonic_ms() + (uint64_t)timeout_ms;
+    }
+    if (result == Q_OK) {
+        result = errno == EPROTO ? Q_EUNKNOWN : take_only_reply(connection, ms_until(until_ms));
+    }
+    return judge_setup(connection, result, timeout_ms, error, error_size);
+}
+
 int resp_connection_open(const char *address,
                          const char *keyspace,
                          int timeout_ms,
@@ -248,7 +336,7 @@ int resp_connection_open(const char *address,
     }
     struct bytes login[3];
     if (credentials_command(login)) {
-        result = resp_connection_prepare(*out_connection, login, 3, timeout_ms, error, error_size);
+        result = log_in(*out_connection, login, timeout_ms, error, error_size);
     }
     if (result == Q_OK && keyspace != NULL) {
         result = resp_connection_select(*out_connection, keyspace, timeout_ms, error, error_size);

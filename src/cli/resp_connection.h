@@ -31,7 +31,8 @@ struct resp_connection {
 /* Connects to `address` (host:port), logs in (cli/credentials) and chooses the keyspace of that
  * name or number, unless that is NULL. Q_OK: the caller owns *out_connection: resp_connection_free.
  * Else it is NULL, and `error` says why: Q_EUNAVAILABLE, nobody answers there; Q_EINVAL, there is
- * no such address, or no such keyspace yet. */
+ * no such address, or no such keyspace yet. The login may take up to a minute, while the node
+ * answers other connections within the timeout. */
 int resp_connection_open(const char *address,
                          const char *keyspace,
                          int timeout_ms,

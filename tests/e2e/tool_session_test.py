@@ -8,6 +8,7 @@ import select
 import signal
 import socket
 import threading
+import time
 from pathlib import Path
 
 from harness import (LONG, QUORATE, STEADY_LEADERS, Process, Resp, Serve, case, contains, equal,
@@ -161,6 +162,24 @@ def stale_batch():
         for _ in range(20):
             settled(cluster.resp(frozen), "DEL", "nothing")
         equal(settled(port, "LLEN", "list"), len(LIST))
+
+
+@case("a command waits for a slow login while the node answers, and names a silence as such")
+def slow_login():
+    with Serve(1, ONE_SHARD) as cluster:
+        cluster.start_all()
+        settled(cluster.resp(1), "ACL", "SETUSER", "app", "on", "nopass", "~*", "+@all")
+        settled(cluster.resp(1), "SET", "key", "value")
+
+        def get(address, timeout_ms):
+            return run([QUORATE, "get", "key", "--timeout-ms", timeout_ms,
+                        "--url", f"redis://app:any@{address}"])
+
+        forward = Forward(cluster.resp(1), b"AUTH", lambda: time.sleep(4))
+        code, out, err = get(forward.address, 3000)
+        equal((code, out.strip()), (0, "value"), err)
+        with socket.create_server(("127.0.0.1", 0)) as silent:
+            contains(get(f"127.0.0.1:{silent.getsockname()[1]}", 300)[2], "no answer from")
 
 
 @case("restore and imports finish although their only given node hangs", long_only=True)
