@@ -5,11 +5,15 @@
  * its client may be sending a request, and could not tell whether that was carried out. Without a
  * victim the newcomer becomes an overflow connection, which is good for one request.
  *
- * Without that allowance only a stalled TLS handshake gives way, so that connections which have
- * shown no certificate cannot fill the peer port.
+ * Without that allowance only stalled TLS handshakes and anonymous connections give way, the oldest
+ * first. So clients without a certificate or a password cannot keep the others out.
  */
+#include "base/min_max.h"
 #include "base/os/clock.h"
 #include "net/listener_private.h"
+
+/* The candidates that are examined for one newcomer. Each may cost a system call. */
+#define EVICTION_TRIES_MAX 256
 
 static struct connection *connection_at(struct list *link)
 {
@@ -23,8 +27,16 @@ static void join(struct connection_pool *pool, struct connection *connection)
     pool->count++;
 }
 
+void admission_add_candidate(struct connection *connection)
+{
+    if (list_is_empty(&connection->candidate_link)) {
+        list_append(&connection->listener->candidates, &connection->candidate_link);
+    }
+}
+
 void admission_release(struct connection *connection)
 {
+    list_remove(&connection->candidate_link);
     if (connection->pool != NULL) {
         list_remove(&connection->pool_link);
         connection->pool->count--;
@@ -83,12 +95,33 @@ static bool evict_overflow(struct listener *listener)
     return false;
 }
 
+/* Candidates that may stay for now move to the end. Those that have logged in leave the list. */
+static bool evict_candidate(struct listener *listener)
+{
+    size_t tries_left = min_u64(listener->stats.serving, EVICTION_TRIES_MAX);
+    while (tries_left > 0 && !list_is_empty(&listener->candidates)) {
+        struct connection *connection =
+            LIST_ITEM(listener->candidates.next, struct connection, candidate_link);
+        const bool has_handshake = connection->handshake_by_ms != 0;
+        list_remove(&connection->candidate_link);
+        if (!has_handshake && !connection_is_anonymous(connection)) {
+            continue;
+        }
+        if (has_handshake ? connection_tls_evict(connection) : anonymous_evict(connection)) {
+            return true;
+        }
+        admission_add_candidate(connection);
+        tries_left--;
+    }
+    return false;
+}
+
 bool admission_admit(struct connection *connection)
 {
     struct listener *listener = connection->listener;
     const struct connection_limits *limits = &listener->options.limits;
     if (limits->overflow_max == 0) {
-        return listener->stats.open <= limits->connections_max || connection_tls_evict(listener);
+        return listener->stats.open <= limits->connections_max || evict_candidate(listener);
     }
     if (listener->regular.count >= limits->connections_max && evict_regular(listener)) {
         listener->stats.evicted++;

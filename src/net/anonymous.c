@@ -2,7 +2,8 @@
  *
  * They are enforced by the listener's sweep and not on accept: a pool that opens hundreds of
  * connections at once is anonymous for a moment too. A connection whose login is being checked is
- * left alone.
+ * left alone, and an open TLS handshake has limits of its own. A client in a crowd may finish all
+ * its other handshakes before it logs in, and gets the time for that until its place is needed.
  */
 #include "base/os/heap.h"
 #include "base/os/log.h"
@@ -74,14 +75,15 @@ bool connection_is_anonymous(const struct connection *connection)
            owner->is_anonymous(connection->session);
 }
 
-/* An open handshake has limits of its own. A client in a crowd may finish all its other handshakes
- * before it logs in, and gets the time for that while a quarter of the port is free. */
-static bool is_held_up_by_tls(const struct connection *connection, uint64_t now_ms)
+/* A login that is being checked is no protection: a client could always have one under way. */
+bool anonymous_evict(struct connection *connection)
 {
-    const struct listener *listener = connection->listener;
-    return !list_is_empty(&connection->handshake_link) ||
-           (now_ms < connection->crowd_until_ms &&
-            listener->stats.open < listener->options.limits.connections_max / 4 * 3);
+    if (connection->anonymous_sweeps < GRACE_SWEEPS) {
+        return false;
+    }
+    connection->listener->stats.silent_closed++;
+    connection_close(connection);
+    return true;
 }
 
 void anonymous_sweep(struct listener *listener, uint64_t now_ms)
@@ -93,14 +95,13 @@ void anonymous_sweep(struct listener *listener, uint64_t now_ms)
     for (struct list *link = listener->connections.previous; link != &listener->connections;
          link = link->previous) {
         struct connection *connection = LIST_ITEM(link, struct connection, link);
-        if (is_held_up_by_tls(connection, now_ms)) {
-            continue;
-        }
-        if (!connection_is_anonymous(connection)) {
+        if (connection->handshake_by_ms != 0 || !connection_is_anonymous(connection)) {
             connection->anonymous_sweeps = 0;
         } else if (connection->anonymous_sweeps < GRACE_SWEEPS) {
             connection->anonymous_sweeps++;
-        } else if (!options->owner.is_busy(connection->session) &&
+            admission_add_candidate(connection);
+        } else if (now_ms >= connection->crowd_until_ms &&
+                   !options->owner.is_busy(connection->session) &&
                    (now_ms >= connection->moved_ms + options->limits.anonymous_ms ||
                     !keep(&tally, connection))) {
             connection_close(connection);

@@ -694,7 +694,7 @@ void connection_accept(struct listener *listener, int fd)
     connection->held.give_up = give_up;
     connection->held.is_stalled = connection_is_stalled;
     loop_work_init(&connection->work, flush);
-    list_init(&connection->handshake_link);
+    list_init(&connection->candidate_link);
     list_append(&listener->connections, &connection->link);
     listener->stats.open++;
     Q_CHECK(uv_tcp_init(loop_uv(listener->loop), &connection->socket) == 0);

@@ -13,12 +13,12 @@
 #define LOG_EVERY_MS 5000
 /* A process that opens many connections works through their handshakes one by one. So the time
  * limit grows by this much for each open handshake. They still give way when the port is full. */
-#define CROWD_MS_EACH 20
+#define CROWD_MS_EACH 200
 #define CROWD_MS_MAX  115000
+/* Only this part of that time is given while no handshake of the port is completed. */
+#define IDLE_CROWD_PART 10
 /* While handshakes are queued, one that the node has answered keeps its place for this long. */
 #define ANSWER_MS 1000
-/* The handshakes that are examined for one newcomer. Each may cost a system call. */
-#define EVICTION_TRIES_MAX 256
 
 static void note_failure(struct connection *connection, const char *reason)
 {
@@ -37,10 +37,10 @@ static void note_failure(struct connection *connection, const char *reason)
 
 static void start_clock(struct connection *connection)
 {
-    if (list_is_empty(&connection->handshake_link)) {
+    if (connection->handshake_by_ms == 0) {
         connection->handshake_by_ms =
             clock_monotonic_ms() + connection->listener->options.limits.handshake_ms;
-        list_append(&connection->listener->handshakes, &connection->handshake_link);
+        admission_add_candidate(connection);
         connection->listener->handshake_count++;
     }
 }
@@ -48,15 +48,16 @@ static void start_clock(struct connection *connection)
 static void note_crowd(struct connection *connection)
 {
     const uint64_t crowd_ms = (connection->listener->handshake_count - 1) * CROWD_MS_EACH;
-    connection->crowd_ms = (uint32_t)min_u64(max_u64(connection->crowd_ms, crowd_ms), CROWD_MS_MAX);
+    connection->crowd_ms = (uint32_t)min_u64(max_u64(connection->crowd_ms, crowd_ms), UINT32_MAX);
 }
 
 static void stop_clock(struct connection *connection)
 {
-    if (!list_is_empty(&connection->handshake_link)) {
+    if (connection->handshake_by_ms != 0) {
         note_crowd(connection);
-        connection->crowd_until_ms = clock_monotonic_ms() + connection->crowd_ms;
-        list_remove(&connection->handshake_link);
+        connection->crowd_until_ms =
+            clock_monotonic_ms() + min_u64(connection->crowd_ms, CROWD_MS_MAX);
+        connection->handshake_by_ms = 0;
         connection->listener->handshake_count--;
     }
 }
@@ -64,8 +65,11 @@ static void stop_clock(struct connection *connection)
 static bool is_overdue(struct connection *connection, uint64_t now_ms)
 {
     note_crowd(connection);
-    const uint64_t extra_ms = handshake_is_trickling(connection) ? 0 : connection->crowd_ms;
-    return now_ms >= connection->handshake_by_ms + extra_ms;
+    const struct listener *listener = connection->listener;
+    const bool is_idle = now_ms >= listener->completed_ms + listener->options.limits.handshake_ms;
+    const uint64_t crowd_ms = connection->crowd_ms / (is_idle ? IDLE_CROWD_PART : 1);
+    const uint64_t extra_ms = handshake_is_trickling(connection) ? 0 : crowd_ms;
+    return now_ms >= connection->handshake_by_ms + min_u64(extra_ms, CROWD_MS_MAX);
 }
 
 void connection_tls_begin(struct connection *connection)
@@ -92,22 +96,17 @@ void connection_tls_end(struct connection *connection)
 }
 
 /* False: it was refused. */
-static bool decide(struct connection *connection, uint8_t first_byte)
+static bool accept_plain(struct connection *connection)
 {
     struct listener *listener = connection->listener;
-    const struct listener_options *options = &listener->options;
-    if (first_byte == TLS_FIRST_BYTE) {
-        connection->tls = tls_channel_new(options->tls, options->tls_role, NULL);
-        start_clock(connection);
-    } else if (options->tls->allows_plain) {
-        connection->is_plain = true;
-        listener->stats.plain++;
-    } else {
+    if (!listener->options.tls->allows_plain) {
         note_failure(connection, "it does not speak TLS");
-        connection_dismiss(connection, options->plain_refusal);
+        connection_dismiss(connection, listener->options.plain_refusal);
         return false;
     }
     connection->is_undecided = false;
+    connection->is_plain = true;
+    listener->stats.plain++;
     return true;
 }
 
@@ -139,11 +138,13 @@ static void decrypt(struct connection *connection)
 
 void connection_tls_input(struct connection *connection, struct bytes input)
 {
-    if (connection->is_undecided && !decide(connection, input.data[0])) {
-        return;
-    }
-    if (connection->tls == NULL) {
-        pass_on(connection, input);
+    if (connection->is_undecided && input.data[0] == TLS_FIRST_BYTE) {
+        start_clock(connection);
+        handshake_queue_add(connection, input);
+    } else if (connection->tls == NULL) {
+        if (!connection->is_undecided || accept_plain(connection)) {
+            pass_on(connection, input);
+        }
     } else if (connection->tls->is_established) {
         connection_tls_feed(connection, input);
     } else {
@@ -153,6 +154,12 @@ void connection_tls_input(struct connection *connection, struct bytes input)
 
 void connection_tls_feed(struct connection *connection, struct bytes input)
 {
+    /* The first step makes the channel. For a whole crowd that would take too long for one turn. */
+    if (connection->is_undecided) {
+        const struct listener_options *options = &connection->listener->options;
+        connection->is_undecided = false;
+        connection->tls = tls_channel_new(options->tls, options->tls_role, NULL);
+    }
     struct tls_channel *tls = connection->tls;
     if (!tls_channel_feed(tls, input)) {
         note_failure(connection, tls_stream_error(tls->stream));
@@ -161,6 +168,9 @@ void connection_tls_feed(struct connection *connection, struct bytes input)
     }
     connection_wake(connection);
     if (tls->is_established) {
+        if (connection->handshake_by_ms != 0) {
+            connection->listener->completed_ms = connection->heard_ms;
+        }
         stop_clock(connection);
         decrypt(connection);
     }
@@ -169,7 +179,7 @@ void connection_tls_feed(struct connection *connection, struct bytes input)
 bool connection_tls_check(struct connection *connection, uint64_t now_ms)
 {
     struct listener *listener = connection->listener;
-    if (!list_is_empty(&connection->handshake_link) && is_overdue(connection, now_ms)) {
+    if (connection->handshake_by_ms != 0 && is_overdue(connection, now_ms)) {
         note_failure(connection, "the handshake took too long");
         return false;
     }
@@ -197,20 +207,12 @@ static bool is_stalled(const struct connection *connection, uint64_t now_ms)
            (!is_just_answered && !connection_has_unread_input(connection));
 }
 
-bool connection_tls_evict(struct listener *listener)
+bool connection_tls_evict(struct connection *connection)
 {
-    const uint64_t now_ms = clock_monotonic_ms();
-    struct list *all = &listener->handshakes;
-    for (size_t i = 0; i < min_u64(listener->handshake_count, EVICTION_TRIES_MAX); i++) {
-        struct list *link = all->next;
-        struct connection *connection = LIST_ITEM(link, struct connection, handshake_link);
-        if (is_stalled(connection, now_ms)) {
-            note_failure(connection, "its handshake was not done when its place was needed");
-            connection_close(connection);
-            return true;
-        }
-        list_remove(link);
-        list_append(all, link);
+    if (!is_stalled(connection, clock_monotonic_ms())) {
+        return false;
     }
-    return false;
+    note_failure(connection, "its handshake was not done when its place was needed");
+    connection_close(connection);
+    return true;
 }

@@ -166,7 +166,7 @@ int listener_new(struct loop *loop,
     listener->loop = loop;
     listener->options = *options;
     list_init(&listener->connections);
-    list_init(&listener->handshakes);
+    list_init(&listener->candidates);
     handshake_queue_init(&listener->steps);
     list_init(&listener->regular.by_activity);
     list_init(&listener->overflow.by_activity);

@@ -27,8 +27,9 @@ struct listener {
     struct connection_pool overflow;
     struct listener_stats stats;
     struct handshake_queue steps;
-    struct list handshakes; /* Open TLS handshakes, in the order of their eviction. */
-    size_t handshake_count;
+    struct list candidates;    /* For eviction at a full port, in that order (admission.c). */
+    size_t handshake_count;    /* Of the open TLS handshakes. */
+    uint64_t completed_ms;     /* When the last one was completed. */
     uint8_t *ciphertext;       /* Owned; read_size bytes. Every TLS connection reads into it. */
     size_t revalidations_left; /* In this sweep. */
     uint64_t tls_log_at_ms;    /* The next failure from then on is logged. */
@@ -73,13 +74,13 @@ struct connection {
     bool was_told;   /* Of the overrun. */
     uint8_t anonymous_sweeps; /* In a row, up to a few (anonymous.c). */
     uint64_t leave_by_ms;
+    struct list candidate_link; /* In listener->candidates, or in no list. */
     struct tls_channel *tls;    /* Owned; NULL = plain, or is_undecided. */
-    struct list handshake_link; /* In listener->handshakes, or in no list. */
-    uint64_t handshake_by_ms;
+    uint64_t handshake_by_ms;   /* 0 = it has no open handshake. */
     uint32_t crowd_ms;       /* Added to that for the most handshakes that were open beside it. */
     uint64_t crowd_until_ms; /* That long after its handshake. */
     struct handshake_step step;
-    bool is_undecided; /* The listener has TLS, and the first byte has not come. */
+    bool is_undecided; /* The listener has TLS, and the first byte has not been served. */
     bool is_plain;     /* It counts in stats.plain. */
 };
 
@@ -125,16 +126,20 @@ void connection_tls_input(struct connection *connection, struct bytes input);
 void connection_tls_feed(struct connection *connection, struct bytes input);
 /* False: it has to go, for the time of its handshake or after a change of the CAs. */
 bool connection_tls_check(struct connection *connection, uint64_t now_ms);
-/* Closes an old stalled handshake, and moves those before it to the end. False: none was found. */
-bool connection_tls_evict(struct listener *listener);
+/* Closes a connection with an open handshake, if that waits for its client. False: it stays. */
+bool connection_tls_evict(struct connection *connection);
 
 /* Its client has to log in, and has not. */
 bool connection_is_anonymous(const struct connection *connection);
 /* Closes those of them that are too slow or too many. */
 void anonymous_sweep(struct listener *listener, uint64_t now_ms);
+/* Closes one of them, if it has had its time to log in. False: it stays. */
+bool anonymous_evict(struct connection *connection);
 
 /* Finds a place for a new connection, perhaps by evicting another. False: there is none. */
 bool admission_admit(struct connection *connection);
+/* It has an open handshake or is anonymous, so it may be evicted. May be repeated. */
+void admission_add_candidate(struct connection *connection);
 /* Something came or left. */
 void admission_touch(struct connection *connection);
 /* Gives its place up, if it has one. */

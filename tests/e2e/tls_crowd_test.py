@@ -1,7 +1,10 @@
 #!/usr/bin/python3
 # takes: 20 s
 """TLS handshakes take turns with requests. The node is paused while its input piles up."""
+import asyncio
+import collections
 import contextlib
+import os
 import resource
 import select
 import signal
@@ -111,6 +114,25 @@ def slow_crowd():
             expect(client.complete(client.tls.read).startswith(b"-NOAUTH"))
 
 
+@case("a client process that is short of CPU time gets its whole crowd in", long_only=True)
+def starved_crowd():
+    authority = Authority()
+    settings = context(authority.ca)
+    with TlsServe(1, settings, with_password(authority)) as node:
+        node.start_all()
+        crowd = [Handshake(node.resp(1), settings) for _ in range(200)]
+        for client in crowd:
+            client.send()
+        for client in crowd:
+            client.complete(client.tls.do_handshake)
+            client.send()
+            time.sleep(0.06)
+        for client in crowd:
+            client.prepare_ping()
+            client.send()
+            expect(client.complete(client.tls.read).startswith(b"-NOAUTH"))
+
+
 @case("at a full port, a newcomer does not displace a handshake that waits for the node")
 def full_port():
     authority = Authority()
@@ -160,44 +182,67 @@ def trickling_crowd():
             equal(newcomer.complete(newcomer.tls.read), b"+PONG\r\n")
 
 
+@case("at a full port, clients that do not log in give way, and those that have logged in stay")
+def anonymous_crowd():
+    authority = Authority()
+    settings = context(authority.ca)
+
+    def log_in():
+        with contextlib.suppress(OSError, EOFError):
+            client = TlsResp(node.resp(1), settings)
+            client.socket.settimeout(120)
+            return client if client.command("AUTH", "admin", PASSWORD) == "OK" else None
+
+    def log_in_beside(crowd):
+        for number, client in enumerate(crowd):
+            with contextlib.suppress(OSError):  # Half of them keep a password check under way.
+                client.send(encode("AUTH", "guest", os.urandom(8).hex()) if number % 2
+                            else encode("PING"))
+        return log_in()
+
+    with TlsServe(1, settings, [*with_password(authority), "--clients-max", 9]) as node:
+        node.start_all()
+        inside = [wait_until(log_in, 60, "the first login")]
+        crowd = [TlsResp(node.resp(1), settings) for _ in range(8)]
+        for _ in crowd:
+            inside.append(wait_until(lambda: log_in_beside(crowd), 60, "a newcomer logs in"))
+        equal(log_in(), None)
+        equal([client.ok("PING") for client in inside], ["PONG"] * 9)
+
+
 @case("5,000 clients of one process connect at once, retry, and all log in", long_only=True)
 def whole_crowd():
-    count, authority, failures = 5000, Authority(), []
+    count, authority, failures = 5000, Authority(), collections.Counter()
     settings = context(authority.ca)
     settings.check_hostname, settings.verify_mode = False, ssl.CERT_NONE  # Saves the test CPU time.
+    asyncio.sslproto.SSLProtocol.max_size = 16384  # The default takes 1.3 GB for this crowd.
     most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
 
-    def log_in(client):
-        try:
-            client.complete(client.tls.do_handshake)
-            client.tls.write(encode("AUTH", "admin", PASSWORD))
-            client.send()
-        except (OSError, AssertionError) as error:
-            failures.append(repr(error))
+    async def log_in(port):
+        while True:
+            try:
+                reader, writer = await asyncio.open_connection("127.0.0.1", port, ssl=settings,
+                                                               ssl_handshake_timeout=300)
+                writer.write(encode("AUTH", "admin", PASSWORD))
+                reply = await reader.readline()
+                if reply == b"+OK\r\n":
+                    return writer
+                writer.close()
+                failures[reply] += 1
+            except OSError as error:
+                failures[type(error).__name__] += 1
+            await asyncio.sleep(0.1)
 
-    def is_in(client):
-        with contextlib.suppress(OSError, AssertionError):
-            if client.complete(client.tls.read) == b"+OK\r\n":
-                return True
-        client.socket.close()
-        return False
+    async def connect_all(node):
+        tasks = [asyncio.create_task(log_in(node.resp(1))) for _ in range(count)]
+        done, _ = await asyncio.wait(tasks, timeout=300)
+        note(f"retries: {dict(failures)}")
+        equal(len([task.result() for task in done]), count)
 
     with TlsServe(1, settings, with_password(authority)) as node:
         node.start_all()
-        inside = []
-        for _ in range(10):
-            crowd = []
-            for _ in range(count - len(inside)):
-                crowd.append(Handshake(node.resp(1), settings))
-                crowd[-1].send()
-            for client in crowd:
-                log_in(client)
-            inside += filter(is_in, crowd)
-            note(f"{len(inside)} are in; failed handshakes: {len(failures)} {set(failures)}")
-            if len(inside) == count:
-                break
-        equal(len(inside), count)
+        asyncio.run(connect_all(node))
 
 
 if __name__ == "__main__":
