@@ -118,8 +118,12 @@ class Jobs:
         return ratio
 
     def reshard(self):
+        """Requests for moved keys are forwarded from then on, which is no cost of the job. So it
+        is compared with the slower of the layouts before and after it."""
         self.restart(0)
-        return self.ratio(lambda _: self.tool("reshard", self.keyspace, "--shards", 2))
+        during_us = self.p99_us(lambda _: self.tool("reshard", self.keyspace, "--shards", 2))
+        self.cluster.shards = 1 if self.cluster.keyspace else 2  # Of the keyspace `default`.
+        return during_us / max(self.quiet_us, self.p99_us(self.idle))
 
     def checksum(self):
         self.restart(1000 * background.CHECKSUM_PERIOD_S)
