@@ -41,4 +41,13 @@ void copy_record_append(struct buf *out, const struct copy_record *record);
 /* False at the end, or with `r` failed. The record borrows from `r`. */
 bool copy_record_read(struct reader *r, struct copy_record *out_record);
 
+/* Cluster version 5: two bits of `b` in OP_CLEAN and OP_HAND_OVER say how often the limits on
+ * deleting moved keys are halved. */
+#define CLEAN_HALVINGS_SHIFT 34
+
+static inline unsigned clean_halvings_of(int64_t b)
+{
+    return (unsigned)((uint64_t)b >> CLEAN_HALVINGS_SHIFT & 3);
+}
+
 #endif

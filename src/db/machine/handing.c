@@ -7,12 +7,13 @@
 #include "core/hlc/hlc.h"
 #include "db/collection/rows.h"
 #include "db/cross_shard/locks.h"
+#include "db/machine/copy_format.h"
 #include "db/machine/staging.h"
 #include "db/transaction.h"
 
 /* What one entry deletes, and looks at for it, of keys that have gone. */
 #define CLEAN_MAX        1024
-#define CLEAN_VISITS_MAX 8192
+#define CLEAN_VISITS_MAX ((size_t)8192)
 #define CLEAN_SIZE_MAX   ((size_t)1024 * 1024)
 
 /* ---- stored ---- */
@@ -187,8 +188,10 @@ static int read_walked(struct machine *machine,
 
 /* Deletes keys that have gone, from `cleaned` on. The engine holds the rows of all earlier entries
  * (machine_apply). Entries before cluster version 4 are not bounded, and must stay so. */
-static int clean(struct machine *machine, bool is_bounded)
+static int clean(struct machine *machine, int64_t flags)
 {
+    const bool is_bounded = (flags & HANDOVER_BOUNDED) != 0;
+    const unsigned halvings = clean_halvings_of(flags);
     struct handover *handover = &machine->handover;
     const uint64_t end = (uint64_t)handover->passed << KEY_PLACE_HASH_BITS;
     if (is_bounded && handover->cleaned < end) {
@@ -209,7 +212,7 @@ static int clean(struct machine *machine, bool is_bounded)
     const struct engine_ops *ops = machine->engine->ops;
     struct engine_iterator *iterator =
         ops->iterator_new(machine->engine, NULL, storage_key_bytes(&from), storage_key_bytes(&to));
-    const size_t most = machine_step_limit(machine, CLEAN_MAX);
+    const size_t most = machine_step_limit(machine, CLEAN_MAX >> halvings);
     size_t removed = 0;
     size_t size = 0;
     size_t visited = 0;
@@ -224,7 +227,8 @@ static int clean(struct machine *machine, bool is_bounded)
             break;
         }
         /* Keys of one place go together, or the next entry could begin with them for ever. */
-        if ((removed >= most || visited >= CLEAN_VISITS_MAX || size >= CLEAN_SIZE_MAX) &&
+        if ((removed >= most || visited >= CLEAN_VISITS_MAX >> halvings ||
+             size >= CLEAN_SIZE_MAX >> halvings) &&
             place != last_place) {
             Q_MARK(HANDOVER_CLEANS_LATER);
             handover->cleaned = place;
@@ -251,12 +255,11 @@ static int clean(struct machine *machine, bool is_bounded)
 
 int handover_clean(struct machine *machine, const struct request *request, struct buf *reply)
 {
-    (void)request;
     reply_status(reply, "OK");
     if (machine->handover.tables == NULL) {
         return Q_OK;
     }
-    const int err = clean(machine, true);
+    const int err = clean(machine, request->b | HANDOVER_BOUNDED);
     store(machine);
     return err;
 }
@@ -294,7 +297,7 @@ int handover_pass(struct machine *machine, const struct request *request, struct
     for (size_t i = 0; settles && i < handover->tables->before.shard_count; i++) {
         handover->received[i] = SLOT_COUNT;
     }
-    const int err = clean(machine, (request->b & HANDOVER_BOUNDED) != 0);
+    const int err = clean(machine, request->b);
     store(machine);
     reply_status(reply, "OK");
     return err;

@@ -75,6 +75,7 @@ struct slot_copy {
     uint64_t work;       /* In bytes, of all that was read. */
     uint64_t work_end;   /* Where the running slot_copy_produce stops. */
     uint64_t throttled_until_ms;
+    size_t key_work; /* What a key that the running scan sends adds to `work`. */
     size_t size_max;
     size_t deferred_size;
     uint32_t tree_count;
@@ -426,6 +427,7 @@ static void visit(struct slot_copy *copy, enum space space, struct bytes name, s
         }
     } else if (target_of(copy, key_of_row(name)) != NO_TARGET) {
         struct tracked_row *row = find_or_add_row(copy, name);
+        copy->work += copy->key_work;
         copy_key(copy, row, value);
         if (row->tree != NULL) {
             scan_pages(copy, row->tree);
@@ -655,9 +657,7 @@ int slot_copy_produce(struct slot_copy *copy, size_t size, bool is_frozen)
             !copy->is_scanning);
     copy->engine = copy->machine->engine;
     copy->work_end = copy->work + size;
-    bool has_more = true;
-    while (has_more && has_budget(copy)) {
-        has_more = step(copy, is_frozen);
+    while (has_budget(copy) && step(copy, is_frozen)) {
     }
     return end_work(copy);
 }
@@ -676,8 +676,9 @@ void slot_copy_begin_scan(struct slot_copy *copy)
     copy->is_scanning = true;
 }
 
-int slot_copy_scan(struct slot_copy *copy, struct engine *view, size_t size)
+int slot_copy_scan(struct slot_copy *copy, struct engine *view, size_t size, size_t keys_max)
 {
+    copy->key_work = size / keys_max;
     copy->engine = view;
     copy->work_end = copy->work + size;
     while (slot_copy_needs_scan(copy) && has_budget(copy)) {

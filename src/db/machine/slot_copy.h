@@ -56,9 +56,9 @@ bool slot_copy_needs_scan(const struct slot_copy *copy);
 /* From here to slot_copy_end_scan, another thread may run slot_copy_scan. Meanwhile the status
  * stands still, and only the last three functions below may be called besides. */
 void slot_copy_begin_scan(struct slot_copy *copy);
-/* Appends records until it has read about `size` bytes. `view` has the shard's rows as of
- * slot_copy_begin_scan. Q_OK or its error. */
-int slot_copy_scan(struct slot_copy *copy, struct engine *view, size_t size);
+/* Appends records until it has read about `size` bytes, or at most `keys_max` keys. `view` has the
+ * shard's rows as of slot_copy_begin_scan. Q_OK or its error. */
+int slot_copy_scan(struct slot_copy *copy, struct engine *view, size_t size, size_t keys_max);
 /* Tracks the writes that were made during the scan, as if they had followed it. */
 void slot_copy_end_scan(struct slot_copy *copy);
 

@@ -13,22 +13,34 @@
 /* The share of one core for all slices together, until BUSY_MS after a request or a sync. */
 #define BUSY_CPU_PERCENT 50
 #define BUSY_MS          100
-/* Bounds the rest after a stall of the disk. */
+/* Bounds the rest after a stall of the disk, or a long freeze. */
 #define REST_US_MAX ((uint64_t)2000 * 1000)
 
-/* A reshard's interval of work lasts at least the first time. One that exceeds the second was
- * mostly idle, and earns no rest. */
-#define WORK_MS_MIN 20
-#define WORK_MS_MAX 1000
+/* A node counts as serving clients for this long after a request. */
+#define CLIENTS_MS 250
+/* The smallest steps of a reshard are at least the first time apart, and at most the second. A low
+ * pace lengthens the second, as if a step took the third. Larger steps take longer in proportion.
+ */
+#define STEP_GAP_MS_MIN 2
+#define STEP_GAP_MS_MAX 10
+#define STEP_CPU_MS     2
+/* A step after a longer time is not late, but the first of a reshard. */
+#define LATE_MS_MAX 2000
 /* Clients alone can keep compactions behind, so rest and work alternate while that lasts. */
 #define BEHIND_REST_MS 10000
 #define BEHIND_WORK_MS 2000
 
 struct reshard_account {
     uint64_t rests_until_ms;
-    uint64_t work_began_ms;     /* The start of the present interval of work; 0 during a rest. */
-    uint64_t work_began_cpu_ms; /* The value of reshard_cpu_ms then. */
+    uint64_t thawed_until_ms; /* The end of the rest after a freeze. */
+    uint64_t cpu_free_at_us;
+    uint64_t charged_cpu_ms; /* The value of reshard_cpu_ms that this includes. */
     uint64_t slices_cpu_us;
+    uint64_t step_count;
+    uint64_t step_ms; /* When the last step began. */
+    unsigned step_halvings;
+    uint64_t served_total;
+    uint64_t clients_until_ms;
     uint64_t cycle_ends_ms; /* Of the last rest for compactions, and the work after it. */
 };
 
@@ -52,6 +64,7 @@ static uint64_t rate_of(const struct pacer *pacer, const struct pace *pace)
     case JOB_TRANSFER: return rate;
     case JOB_SCRUB: return rate / 4;
     case JOB_CHECKSUM: return rate / 16;
+    case JOB_SLOT_COPY:
     case JOB_RESHARD:
     case JOB_BACKUP:
     case JOB_FOLLOWER: break;
@@ -75,17 +88,36 @@ static void use_share(uint64_t *free_at_us, uint64_t now_us, uint64_t worked_us,
     }
 }
 
-/* Includes the work for clients, so a reshard rests more on a busy node. */
+/* Includes the work for clients, so a reshard rests more on a busy node. Without a CPU clock, each
+ * step counts as a millisecond. */
 static uint64_t reshard_cpu_ms(const struct pacer *pacer)
 {
     const struct env *env = pacer->ctx->env;
     return env->cpu_ms != NULL ? env->cpu_ms(env->context) + pacer->reshard.slices_cpu_us / 1000
-                               : pacer->ctx->now_ms;
+                               : pacer->reshard.step_count;
 }
 
 static uint64_t reshard_percent(const struct pacer *pacer)
 {
     return pacer->ctx->options.reshard_pace > 0 ? pacer->ctx->options.reshard_pace : 100;
+}
+
+/* Also capped by the disk allowance. */
+static uint64_t step_percent(const struct pacer *pacer)
+{
+    return min_u64(reshard_percent(pacer), pacer_disk_percent(pacer, pacer->ctx->now_ms));
+}
+
+static bool has_clients(const struct pacer *pacer)
+{
+    return pacer->ctx->now_ms < pacer->reshard.clients_until_ms;
+}
+
+/* The longest rest after a step of that size. It keeps a reshard going on a saturated node. */
+static uint64_t step_gap_ms_max(const struct pacer *pacer, unsigned halvings)
+{
+    return max_u64(STEP_GAP_MS_MAX, STEP_CPU_MS * UINT64_C(100) / step_percent(pacer))
+           << (RESHARD_STEP_HALVINGS_MAX - halvings);
 }
 
 struct pacer *pacer_new(const struct node_context *ctx)
@@ -123,8 +155,9 @@ unsigned pacer_disk_percent(const struct pacer *pacer, uint64_t now_ms)
 
 uint64_t pacer_due_ms(const struct pacer *pacer, const struct pace *pace)
 {
-    const uint64_t cpu_at_us =
-        pace->job == JOB_RESHARD ? pacer->reshard.rests_until_ms * 1000 : pacer->cpu_free_at_us;
+    const uint64_t cpu_at_us = pace->job == JOB_SLOT_COPY ? 0
+                               : pace->job == JOB_RESHARD ? pacer->reshard.rests_until_ms * 1000
+                                                          : pacer->cpu_free_at_us;
     return max_u64(pace->free_at_us, max_u64(cpu_at_us, pacer->disk_free_at_us)) / 1000;
 }
 
@@ -146,7 +179,7 @@ void pacer_charge(struct pacer *pacer, struct pace *pace, struct slice_cost cost
     if (rate > 0) {
         pace->free_at_us = used_until_us(pacer, pace, rate) + cost.size * 1000000 / rate;
     }
-    if (pace->job == JOB_RESHARD) {
+    if (pace->job == JOB_RESHARD || pace->job == JOB_SLOT_COPY) {
         pacer->reshard.slices_cpu_us += cost.cpu_us;
     } else if (now_ms < pacer->busy_until_ms) {
         use_share(&pacer->cpu_free_at_us, now_ms * 1000, cost.cpu_us, BUSY_CPU_PERCENT);
@@ -161,23 +194,64 @@ unsigned pacer_refill_urgency(const struct pacer *pacer, uint64_t logged_at_star
     return logged > pacer->ctx->options.log_keep_bytes ? PACE_URGENCY_MAX : 0;
 }
 
+void pacer_note_served(struct pacer *pacer, uint64_t served_total)
+{
+    if (served_total != pacer->reshard.served_total) {
+        pacer->reshard.served_total = served_total;
+        pacer_note_clients(pacer);
+    }
+}
+
+void pacer_note_clients(struct pacer *pacer)
+{
+    pacer->reshard.clients_until_ms = pacer->ctx->now_ms + CLIENTS_MS;
+}
+
+/* Latency rises long before the event loop is saturated, so with clients CPU time counts double. */
 bool pacer_reshard_rests(struct pacer *pacer)
 {
     struct reshard_account *account = &pacer->reshard;
     const uint64_t now_ms = pacer->ctx->now_ms;
-    const uint64_t percent = min_u64(reshard_percent(pacer), pacer_disk_percent(pacer, now_ms));
-    const uint64_t began_ms = account->work_began_ms;
-    if (now_ms >= account->rests_until_ms && now_ms >= began_ms + WORK_MS_MIN) {
-        const uint64_t cpu_ms = reshard_cpu_ms(pacer);
-        if (percent < 100 && began_ms >= max_u64(account->rests_until_ms, 1) &&
-            now_ms < began_ms + WORK_MS_MAX) {
-            const uint64_t worked_ms = cpu_ms - account->work_began_cpu_ms;
-            account->rests_until_ms = max_u64(began_ms + worked_ms * 100 / percent, now_ms);
-        }
-        account->work_began_ms = now_ms < account->rests_until_ms ? 0 : now_ms;
-        account->work_began_cpu_ms = cpu_ms;
+    const uint64_t percent = step_percent(pacer);
+    const uint64_t cpu_ms = reshard_cpu_ms(pacer);
+    const uint64_t worked_us = (cpu_ms - account->charged_cpu_ms) * 1000;
+    account->charged_cpu_ms = cpu_ms;
+    account->rests_until_ms = account->thawed_until_ms;
+    if (percent < 100) {
+        const uint64_t earliest_ms = account->step_ms + (has_clients(pacer) ? STEP_GAP_MS_MIN : 0);
+        const uint64_t latest_ms =
+            account->step_ms + step_gap_ms_max(pacer, account->step_halvings);
+        const uint64_t cost_us = (has_clients(pacer) ? 2 : 1) * worked_us * 100 / percent;
+        account->cpu_free_at_us = min_u64(
+            max_u64(account->cpu_free_at_us, account->step_ms * 1000) + cost_us, latest_ms * 1000);
+        account->rests_until_ms =
+            max_u64(account->thawed_until_ms, max_u64(earliest_ms, account->cpu_free_at_us / 1000));
     }
     return now_ms < account->rests_until_ms;
+}
+
+unsigned pacer_reshard_halvings(const struct pacer *pacer)
+{
+    if (!has_clients(pacer) || reshard_percent(pacer) == 100) {
+        return 0;
+    }
+    /* The rest that the last step has earned does not make this one late. */
+    const struct reshard_account *account = &pacer->reshard;
+    const uint64_t due_ms = max_u64(account->step_ms, account->rests_until_ms);
+    unsigned halvings = RESHARD_STEP_HALVINGS_MAX;
+    const uint64_t late_ms = pacer->ctx->now_ms - min_u64(pacer->ctx->now_ms, due_ms);
+    while (halvings > 0 && late_ms >= step_gap_ms_max(pacer, halvings - 1) &&
+           late_ms < LATE_MS_MAX) {
+        halvings--;
+    }
+    return halvings;
+}
+
+void pacer_note_reshard_step(struct pacer *pacer)
+{
+    pacer->reshard.step_halvings = pacer_reshard_halvings(pacer);
+    pacer->reshard.step_ms = pacer->ctx->now_ms;
+    pacer->reshard.step_count++;
 }
 
 uint64_t pacer_reshard_due_ms(const struct pacer *pacer)
@@ -188,8 +262,8 @@ uint64_t pacer_reshard_due_ms(const struct pacer *pacer)
 void pacer_note_freeze(struct pacer *pacer, uint64_t frozen_ms)
 {
     const uint64_t percent = reshard_percent(pacer);
-    pacer->reshard.rests_until_ms = max_u64(
-        pacer->reshard.rests_until_ms, pacer->ctx->now_ms + frozen_ms * (100 - percent) / percent);
+    const uint64_t rest_ms = min_u64(frozen_ms * (100 - percent) / percent, REST_US_MAX / 1000);
+    pacer->reshard.thawed_until_ms = pacer->ctx->now_ms + rest_ms;
 }
 
 bool pacer_awaits_compactions(struct pacer *pacer, bool are_behind)

@@ -17,6 +17,7 @@ struct pacer;
 enum background_job {
     JOB_SNAPSHOT,
     JOB_TRANSFER,
+    JOB_SLOT_COPY, /* A reshard that takes its rests before it requests a slice. */
     JOB_RESHARD,
     JOB_BACKUP,
     JOB_CHECKSUM,
@@ -68,9 +69,22 @@ unsigned pacer_refill_urgency(const struct pacer *pacer, uint64_t logged_at_star
 
 /* ---- reshards, whose cost is mostly in logging and applying what they have read ---- */
 
+/* A step of a reshard handles at most so many keys, halved up to that many times. */
+#define RESHARD_STEP_KEYS         1024
+#define RESHARD_STEP_HALVINGS_MAX 3
+
+/* Records that the node serves clients, if this count of their requests has changed. */
+void pacer_note_served(struct pacer *pacer, uint64_t served_total);
+/* The same for writes that other nodes have taken. */
+void pacer_note_clients(struct pacer *pacer);
 /* Whether `reshard-pace` asks for a rest now. It measures the CPU time between calls, so call it
  * before each step. */
 bool pacer_reshard_rests(struct pacer *pacer);
+/* How often a step that begins now is halved. Clients wait behind a step, so it is small while
+ * there are any. A late one is larger, so that a long link does not lower the rate. */
+unsigned pacer_reshard_halvings(const struct pacer *pacer);
+/* Records that such a step has begun. */
+void pacer_note_reshard_step(struct pacer *pacer);
 /* The end of the last such rest. */
 uint64_t pacer_reshard_due_ms(const struct pacer *pacer);
 /* Starts the rest that follows after keys were frozen for `frozen_ms`. */

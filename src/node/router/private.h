@@ -34,6 +34,7 @@ struct router {
     /* One of more than half the limit on those bytes, which does not count toward it; or NULL. */
     const struct node_request *large_request;
     uint64_t last_request_id;
+    uint64_t served_total; /* See struct request_load. */
     struct list deadlines; /* Sorted by deadline. */
     struct list counting;
     struct list assemblies; /* See assembly.h. */

@@ -96,6 +96,8 @@ static void take_body(struct router *router, struct node_request *request)
     }
     router->request_count++;
     router->poll_count += op_has(request->request.op, COMMAND_POLLS);
+    router->served_total += !op_has(request->request.op, COMMAND_POLLS | COMMAND_UPKEEP) &&
+                            request->group != CLUSTER_GROUP_ROOT;
     router->request_bytes += request->body_size;
 }
 
@@ -267,5 +269,6 @@ struct request_load requests_load(const struct router *router)
     return (struct request_load){.count = router->request_count,
                                  .poll_count = router->poll_count,
                                  .bytes = router->request_bytes,
-                                 .large_bytes = large_bytes(router)};
+                                 .large_bytes = large_bytes(router),
+                                 .served_total = router->served_total};
 }

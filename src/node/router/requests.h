@@ -33,7 +33,8 @@ struct request_load {
     size_t count;
     size_t poll_count; /* Long polls among them. */
     size_t bytes;
-    size_t large_bytes; /* Of those, the one large request that their limit leaves out. */
+    size_t large_bytes;    /* Of those, the one large request that their limit leaves out. */
+    uint64_t served_total; /* All that were ever submitted for clients' data. */
 };
 struct request_load requests_load(const struct router *router);
 /* Submits a request to one existing group, without the checks of router_submit. */

@@ -211,7 +211,9 @@ static const struct option_spec specs[] = {
     {"moves-max", OPTION_NUMBER, false, "4",
      "maximum number of replicas that move to or from one node at a time", 1, 64, NULL},
     {"reshard-pace", OPTION_NUMBER, false, "50",
-     "percentage of its time that a node spends moving keys during a reshard", 1, 100, NULL},
+     "percentage of its time that a node spends moving keys during a reshard; below 100, clients "
+     "come first",
+     1, 100, NULL},
     {"background-rate", OPTION_SIZE, false, "32M",
      "bytes per second for sending each snapshot or state transfer, and for comparing replicas; "
      "a higher rate repairs sooner, and a lower one disturbs clients less",

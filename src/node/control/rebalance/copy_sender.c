@@ -91,6 +91,7 @@ struct copy_sender {
     uint64_t progress_ms;
     bool is_lost;           /* A target has discarded the copy. */
     struct bulk_scan *scan; /* Owned. */
+    size_t slice_keys_max;  /* Set while no slice runs. */
     /* Holding writes back. */
     int64_t balance_max; /* The highest value so far of produced - 2 * dirtied. */
     int64_t period_lead; /* The value of `lead_of` at `period_began_ms`. */
@@ -341,7 +342,7 @@ static bool begin_scan(void *owner)
 static int scan_rows(void *owner, struct engine *view)
 {
     const struct copy_sender *sender = owner;
-    return slot_copy_scan(sender->copy, view, sender->part_size);
+    return slot_copy_scan(sender->copy, view, sender->part_size, sender->slice_keys_max);
 }
 
 static void end_scan(void *owner, int err)
@@ -433,7 +434,7 @@ struct copy_sender *copy_sender_new(struct control *control,
 {
     static const struct bulk_scan_ops ops = {begin_scan, scan_rows, end_scan};
     struct copy_sender *sender = heap_alloc(sizeof *sender);
-    sender->scan = bulk_scan_new(control->ctx, JOB_RESHARD, &ops, sender);
+    sender->scan = bulk_scan_new(control->ctx, JOB_SLOT_COPY, &ops, sender);
     sender->control = control;
     sender->replica = replica;
     sender->drain = drain;
@@ -457,7 +458,7 @@ void copy_sender_free(struct copy_sender *sender)
     }
 }
 
-enum copy_state copy_sender_step(struct copy_sender *sender, bool rests)
+enum copy_state copy_sender_step(struct copy_sender *sender, struct reshard_step *step)
 {
     const struct machine *machine = &sender->replica->machine;
     if (bulk_scan_is_running(sender->scan)) {
@@ -471,8 +472,9 @@ enum copy_state copy_sender_step(struct copy_sender *sender, bool rests)
         return COPY_DELIVERED;
     }
     const bool is_urgent = limit_writes(sender, is_frozen) || is_frozen;
-    /* The last changes do not wait for the answers to a full window. */
-    const bool reads = (!rests || is_urgent) && !status->is_complete &&
+    /* Dirty rows would pile up during a rest. The last changes do not wait for the answers to a
+     * full window either. */
+    const bool reads = (!step->rests || is_urgent || status->is_scanned) && !status->is_complete &&
                        undelivered(sender) < (is_frozen ? 2 : 1) * sender->window;
     const int err = reads ? slot_copy_produce(sender->copy, sender->part_size, is_final) : Q_OK;
     if (err != Q_OK) {
@@ -482,7 +484,9 @@ enum copy_state copy_sender_step(struct copy_sender *sender, bool rests)
     }
     const bool scans = reads && slot_copy_needs_scan(sender->copy) &&
                        status->dirty_count <= SLOT_COPY_DIRTY_ROWS_MAX;
-    if (scans) {
+    if (scans && (is_urgent || bulk_scan_is_idle(sender->scan))) {
+        step->is_taken = true;
+        sender->slice_keys_max = (size_t)RESHARD_STEP_KEYS >> (is_urgent ? 0 : step->halvings);
         bulk_scan_request(sender->scan, is_urgent ? 0 : BULK_SCAN_PATIENT);
     }
     if (undelivered(sender) == 0 && !status->is_scanned) {

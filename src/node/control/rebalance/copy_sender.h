@@ -26,15 +26,22 @@ enum copy_state {
     COPY_DELIVERED  /* The targets own the range. */
 };
 
+/* What the pacer allows a reshard in this turn (node/background/pacer.h). */
+struct reshard_step {
+    bool rests;
+    unsigned halvings;
+    bool is_taken; /* Out: work was begun. */
+};
+
 /* For the leader of a shard that takes part in a reshard. Each answer wakes resharding_turn.
  * `drain` is borrowed. */
 struct copy_sender *copy_sender_new(struct control *control,
                                     struct replica *replica,
                                     const struct lock_drain *drain);
 void copy_sender_free(struct copy_sender *sender);
-/* Goes on with the copy of the first slots that have not moved, or begins it. While `rests`, it
- * reads no rows unless clients are waiting for them. */
-enum copy_state copy_sender_step(struct copy_sender *sender, bool rests);
+/* Goes on with the copy of the first slots that have not moved, or begins it. During a rest, it
+ * scans no rows unless clients are waiting for them. */
+enum copy_state copy_sender_step(struct copy_sender *sender, struct reshard_step *step);
 /* Of the copy that is under way; NULL = none is. */
 const struct slot_copy_status *copy_sender_status(const struct copy_sender *sender);
 /* When that copy began, or a target last took a part of it. */

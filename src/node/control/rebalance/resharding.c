@@ -11,6 +11,7 @@
 #include "db/reply.h"
 #include "node/background/pacer.h"
 #include "node/context/context.h"
+#include "node/control/rebalance/cleaners.h"
 #include "node/control/rebalance/copy_sender.h"
 #include "node/control/rebalance/lock_drain.h"
 #include "node/control/rebalance/private.h"
@@ -39,16 +40,6 @@
 /* Slots between two reports to group 0. */
 #define REPORT_SLOTS (SLOT_COUNT / 8)
 
-/* More CLEAN entries are in flight only while each takes at most 1 / CLEAN_SLACK longer than the
- * fastest one: a long link has room for them, and a busy processor or disk has not. */
-#define CLEAN_SLACK 4
-
-struct cleaner {
-    struct node_request request;
-    uint64_t sent_ms;
-    bool is_pending;
-};
-
 struct resharding_job {
     struct control *control;
     struct replica *replica;      /* Borrowed. */
@@ -76,9 +67,7 @@ struct resharding_job {
     struct lock_drain drain;
     /* From cluster version 4 on. */
     struct copy_sender *sender; /* Owned; NULL until the first copy. */
-    struct cleaner cleaners[RESHARDING_CLEANERS_MAX];
-    size_t extra_cleaners; /* That may be in flight beside the first. */
-    uint64_t clean_ms;     /* Of the fastest CLEAN entry, + 1; 0 = there was none. */
+    struct cleaners cleaners;
 };
 
 static const uint32_t pauses_ms[RESHARDING_PAUSES] = {1, 2, 5, 10, 20, 50, 100, 200, 500, 1000, 0};
@@ -144,11 +133,7 @@ void resharding_leave(struct control *control, struct replica *replica)
     if (job->is_busy) {
         router_cancel(control->router, &job->question);
     }
-    for (size_t i = 0; i < RESHARDING_CLEANERS_MAX; i++) {
-        if (job->cleaners[i].is_pending) {
-            router_cancel(control->router, &job->cleaners[i].request);
-        }
-    }
+    cleaners_cancel(&job->cleaners);
     lock_drain_reset(&job->drain);
     copy_sender_free(job->sender);
     buf_deinit(&job->plan);
@@ -175,6 +160,7 @@ static void begin_job(struct control *control,
     job->control = control;
     job->replica = replica;
     job->drain.replica = replica;
+    job->cleaners.control = control;
     if (keyspace != NULL) {
         job->reshard = keyspace->reshard;
         handover_plan(&job->plan, control->ctx->view.map, keyspace);
@@ -258,9 +244,11 @@ static void entry_applied(struct node_request *request, struct bytes reply)
     answered(job, is_ok(reply));
 }
 
+/* Frozen keys wait for these entries, so they delete as few keys as possible. */
 static int64_t entry_flags(const struct replica *replica)
 {
-    return node_has_version(replica->ctx, CLUSTER_VERSION_4) ? HANDOVER_BOUNDED : 0;
+    return (node_has_version(replica->ctx, CLUSTER_VERSION_4) ? HANDOVER_BOUNDED : 0) |
+           cleaners_flags(replica, RESHARD_STEP_HALVINGS_MAX);
 }
 
 /* Slots below `passed` have gone, those below `frozen` are on their way. */
@@ -478,6 +466,7 @@ static void freeze(struct resharding_job *job, const struct cluster_keyspace *ke
     node_judge_read(control->ctx, err);
     if (err == Q_OK && lock_drain_step(&job->drain, end, takers_are_there(job, keyspace, end))) {
         job->began_ms = control->ctx->now_ms;
+        pacer_note_reshard_step(control->ctx->pacer);
         write_entry(job, machine->handover.passed, end);
     }
 }
@@ -526,61 +515,29 @@ static void give(struct resharding_job *job, const struct cluster_keyspace *keys
 /* ---- copying before the freeze ---- */
 
 /* Whether to put off the copy that is under way or, with NULL, other copying and deleting. */
-static bool is_resting(const struct control *control, const struct slot_copy_status *copy)
+static bool awaits_compactions(const struct control *control, const struct slot_copy_status *copy)
 {
     /* A copy with many changed rows would have to send ever more. */
     const bool can_wait = copy == NULL || (!copy->is_scanned && copy->dirty_size < PIECE_SIZE);
     const bool are_behind = can_wait && disk_compactions_are_behind(control->groups);
-    return pacer_awaits_compactions(control->ctx->pacer, are_behind) ||
-           pacer_reshard_rests(control->ctx->pacer);
-}
-
-static void on_cleaned(struct node_request *request, struct bytes reply)
-{
-    struct resharding_job *job = request->owner;
-    struct cleaner *cleaner = LIST_ITEM(request, struct cleaner, request);
-    const uint64_t now_ms = job->control->ctx->now_ms;
-    const uint64_t took_ms = now_ms - cleaner->sent_ms + 1;
-    cleaner->is_pending = false;
-    if (!is_ok(reply)) {
-        job->wait_until_ms = now_ms + PAUSE_MS;
-    } else if (job->clean_ms == 0 || took_ms < job->clean_ms) {
-        job->clean_ms = took_ms;
-    }
-    if (!is_ok(reply) || took_ms >= job->clean_ms + job->clean_ms / CLEAN_SLACK) {
-        job->extra_cleaners /= 2;
-    } else if (cleaner == &job->cleaners[job->extra_cleaners] &&
-               job->extra_cleaners + 1 < RESHARDING_CLEANERS_MAX) {
-        job->extra_cleaners++;
-    }
-    resharding_wake_at(job->control, now_ms);
+    return pacer_awaits_compactions(control->ctx->pacer, are_behind);
 }
 
 /* Deletes the keys that have moved, beside the copy of the next ones. */
-static void clean(struct resharding_job *job, const struct cluster_keyspace *keyspace)
+static void clean(struct resharding_job *job,
+                  const struct cluster_keyspace *keyspace,
+                  struct reshard_step *paced)
 {
     const struct handover *handover = &job->replica->machine.handover;
     if (handover->cleaned >= (uint64_t)handover->passed << KEY_PLACE_HASH_BITS ||
-        handover->frozen > handover->passed || is_resting(job->control, NULL)) {
+        handover->frozen > handover->passed || paced->rests ||
+        awaits_compactions(job->control, NULL)) {
         return;
     }
-    for (size_t i = 0; i <= job->extra_cleaners; i++) {
-        struct cleaner *cleaner = &job->cleaners[i];
-        if (!cleaner->is_pending) {
-            cleaner->is_pending = true;
-            cleaner->sent_ms = job->control->ctx->now_ms;
-            cleaner->request =
-                (struct node_request){.request = {.op = OP_CLEAN, .keyspace = keyspace->id},
-                                      .timeout_ms = ENTRY_MS,
-                                      .done = on_cleaned,
-                                      .owner = job,
-                                      .is_part = true};
-            request_submit(job->control->router, &cleaner->request, job->replica->group);
-        }
-    }
+    paced->is_taken = cleaners_submit(&job->cleaners, job->replica, keyspace->id, paced->halvings);
 }
 
-static void copy_slots(struct resharding_job *job)
+static void copy_slots(struct resharding_job *job, struct reshard_step *paced)
 {
     struct control *control = job->control;
     const struct handover *handover = &job->replica->machine.handover;
@@ -597,8 +554,8 @@ static void copy_slots(struct resharding_job *job)
     if (job->sender == NULL) {
         job->sender = copy_sender_new(control, job->replica, &job->drain);
     }
-    const bool rests = is_resting(control, copy_sender_status(job->sender));
-    const enum copy_state state = copy_sender_step(job->sender, rests);
+    paced->rests |= awaits_compactions(control, copy_sender_status(job->sender));
+    const enum copy_state state = copy_sender_step(job->sender, paced);
     const struct slot_copy_status *status = copy_sender_status(job->sender);
     if (is_frozen || status == NULL) {
         lock_drain_reset(&job->drain);
@@ -613,6 +570,25 @@ static void copy_slots(struct resharding_job *job)
         job->size = copy_sender_status(job->sender)->produced;
         copy_sender_reset(job->sender);
         pass(job);
+    }
+}
+
+static void move_keys(struct resharding_job *job, const struct cluster_keyspace *keyspace)
+{
+    struct control *control = job->control;
+    struct pacer *pacer = control->ctx->pacer;
+    pacer_note_served(pacer, requests_load(control->router).served_total);
+    struct reshard_step paced = {.rests = pacer_reshard_rests(pacer)};
+    paced.halvings = pacer_reshard_halvings(pacer);
+    if (paced.rests) {
+        resharding_wake_at(control, pacer_reshard_due_ms(pacer));
+    }
+    clean(job, keyspace, &paced);
+    if (job->replica->machine.handover.passed < SLOT_COUNT) {
+        copy_slots(job, &paced);
+    }
+    if (paced.is_taken) {
+        pacer_note_reshard_step(pacer);
     }
 }
 
@@ -696,10 +672,7 @@ static void act(struct resharding_job *job, const struct cluster_keyspace *keysp
         }
     } else if (node_has_version(job->control->ctx, CLUSTER_VERSION_4) &&
                !handover_is_done(handover)) {
-        clean(job, keyspace);
-        if (handover->passed < SLOT_COUNT) {
-            copy_slots(job);
-        }
+        move_keys(job, keyspace);
     } else if (awaits_transactions(job->replica, keyspace)) {
         job->wait_until_ms = job->control->ctx->now_ms + 1;
     } else if (handover->passed < handover->frozen) {

@@ -6,10 +6,8 @@
 #include "node/leaderless/moves/life_driver.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/repair/page_reader.h"
+#include "node/router/requests.h"
 
-/* The keys read for one page. Fewer than in a transfer, because a successor on the same node logs
- * them in the same turn. */
-#define KEYS_MAX 1024
 /* Replaces PAGE_WAIT_MS in a shard without writes. A successor repeats its question soon after. */
 #define QUIET_WAIT_MS 250
 
@@ -46,10 +44,16 @@ static struct feed *feed_of(struct page_reader *reader)
 static size_t keys_max_of(const struct page_reader *reader)
 {
     const struct leaderless_replica *replica = reader->replica;
-    if (replica->life.sealed != 0 || !pacer_reshard_rests(replica->ctx->pacer)) {
-        return KEYS_MAX;
+    struct pacer *pacer = replica->ctx->pacer;
+    if (replica->life.sealed != 0 || page_reader_is_past_keys(reader)) {
+        return RESHARD_STEP_KEYS;
     }
-    return reader->position.place == 0 ? 1 : 0;
+    if (pacer_reshard_rests(pacer)) {
+        return reader->position.place == 0 ? 1 : 0;
+    }
+    const unsigned halvings = pacer_reshard_halvings(pacer);
+    pacer_note_reshard_step(pacer);
+    return (size_t)RESHARD_STEP_KEYS >> halvings;
 }
 
 static bool begin_page(struct page_reader *reader)
@@ -154,6 +158,10 @@ void predecessor_asked(struct leaderless_replica *replica,
         return;
     }
     const bool is_quiet = feed_of(reader)->applied_index == replica->machine.meta.applied_index;
+    if (!is_quiet) {
+        pacer_note_clients(shards->ctx->pacer);
+    }
+    pacer_note_served(shards->ctx->pacer, requests_load(shards->router).served_total);
     const uint32_t wait_ms = is_quiet ? QUIET_WAIT_MS : PAGE_WAIT_MS;
     bulk_scan_request(reader->scan, replica->life.sealed != 0 ? 0 : wait_ms);
 }

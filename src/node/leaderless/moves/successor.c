@@ -27,6 +27,12 @@
 #define SEALED_ASK_MS 5 /* Short, because writes are paused. */
 /* Under writes, the streams may reach back for less than FOLLOW_MS. */
 #define FOLLOW_WRITES_MS 40
+/* Clients wait while an answer is logged. After so many writes, the next ones are fetched sooner.
+ */
+#define MANY_WRITES    32
+#define FOLLOW_MANY_MS 10
+/* Under a seal, a successor looks this often whether it can report. */
+#define SEALED_LOOK_MS 2
 /* Questions under way at a time, each of which has an answer of up to a page. */
 #define QUESTIONS_MAX 4
 /* Pages that a node reads for itself in one turn, for all its successors: each may take
@@ -57,8 +63,8 @@ struct source {
     bool has_all;  /* Once. */
     bool has_last; /* Nothing more will come: of this seal. */
     bool will_be_last;
-    bool is_written_to; /* The last answer had records. */
-    bool are_all_live;  /* Its replicas, as one of them said. */
+    size_t record_count; /* Of the last answer. */
+    bool are_all_live;   /* Its replicas, as one of them said. */
 };
 
 struct filling {
@@ -241,21 +247,24 @@ static bool is_awaited(const struct leaderless_replica *replica, const struct so
                                  !resend_admit(links, source->from, source->asked_ms, PAGE_SIZE)));
 }
 
+/* Whether that time has come. If not, the successors get a turn then. */
+static bool has_come(const struct leaderless_replica *replica, uint64_t at_ms)
+{
+    if (at_ms > replica->ctx->now_ms) {
+        replica->shards->fill_at_ms = min_u64(replica->shards->fill_at_ms, at_ms);
+    }
+    return at_ms <= replica->ctx->now_ms;
+}
+
 /* A source paces its reads by its own node's load. This node spaces its questions while it rests,
  * but by no more than the source's streams reach back. */
 static bool defers_page(const struct leaderless_replica *replica, const struct source *source)
 {
     const struct node_context *ctx = replica->ctx;
-    if (source->from == ctx->self || replica->filling->sealed != 0 ||
-        !pacer_reshard_rests(ctx->pacer)) {
-        return false;
-    }
-    const uint64_t due_ms =
-        min_u64(source->since_ms + FOLLOW_WRITES_MS, pacer_reshard_due_ms(ctx->pacer));
-    if (due_ms > ctx->now_ms) {
-        replica->shards->fill_at_ms = min_u64(replica->shards->fill_at_ms, due_ms);
-    }
-    return due_ms > ctx->now_ms;
+    return source->from != ctx->self && replica->filling->sealed == 0 &&
+           pacer_reshard_rests(ctx->pacer) &&
+           !has_come(replica, min_u64(source->since_ms + FOLLOW_WRITES_MS,
+                                      pacer_reshard_due_ms(ctx->pacer)));
 }
 
 static bool is_due(const struct leaderless_replica *replica, const struct source *source)
@@ -270,8 +279,11 @@ static bool is_due(const struct leaderless_replica *replica, const struct source
     if (replica->filling->sealed != 0) {
         return !source->has_last && now_ms >= source->asked_ms + SEALED_ASK_MS;
     }
+    if (source->has_all && source->record_count >= MANY_WRITES) {
+        return has_come(replica, source->since_ms + FOLLOW_MANY_MS);
+    }
     return !source->has_all ||
-           now_ms >= source->since_ms + (source->is_written_to ? FOLLOW_WRITES_MS : FOLLOW_MS);
+           now_ms >= source->since_ms + (source->record_count > 0 ? FOLLOW_WRITES_MS : FOLLOW_MS);
 }
 
 static void ask_what_is_due(struct leaderless_replica *replica)
@@ -315,7 +327,7 @@ static void note(struct source *source, const struct leaderless_message *answer,
         source->will_be_last = answer->is_done && answer->map_version >= sealed && sealed != 0;
     }
     source->are_all_live = answer->are_all_live;
-    source->is_written_to = answer->record_count > 0;
+    source->record_count = answer->record_count;
     source->place = answer->next;
     if (answer->next == 0) {
         (void)vector_merge(&source->has, &source->will);
@@ -346,10 +358,14 @@ void successor_answered(struct leaderless_replica *replica,
     note(source, answer, replica->filling->sealed);
     /* The next request does not wait for a heartbeat. Under a seal, reports do not either. */
     const uint64_t sealed_ms = shards->ctx->now_ms + SEALED_ASK_MS;
-    if (source->place != 0) {
+    if (source->place != 0 || source->record_count >= MANY_WRITES) {
         shards->fill_at_ms = shards->ctx->now_ms;
-    } else if (replica->filling->sealed != 0 && sealed_ms < shards->beat_at_ms) {
+    }
+    if (source->place == 0 && replica->filling->sealed != 0 && sealed_ms < shards->beat_at_ms) {
         shards->beat_at_ms = sealed_ms;
+    }
+    if (source->from != shards->ctx->self && answer->next != answer->place) {
+        pacer_note_reshard_step(shards->ctx->pacer);
     }
 }
 
@@ -493,6 +509,8 @@ void successor_turn(struct leaderless_replica *replica)
     ask_what_is_due(replica);
     if (keyspace->sealed == 0 ? is_following(replica) : has_the_last(replica)) {
         report(replica);
+    } else if (keyspace->sealed != 0) {
+        (void)has_come(replica, replica->ctx->now_ms + SEALED_LOOK_MS);
     }
     if (keyspace->sealed != 0 && !replica->filling->is_unsealing &&
         replica->ctx->now_ms >= replica->filling->sealed_ms + SEALED_MS) {

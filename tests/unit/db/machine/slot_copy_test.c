@@ -97,7 +97,7 @@ static struct engine *begin_scan(struct move *move)
 
 static void end_scan(struct move *move, struct engine *view, size_t size)
 {
-    REQUIRE(slot_copy_scan(move->copy, view, size) == Q_OK);
+    REQUIRE(slot_copy_scan(move->copy, view, size, SIZE_MAX) == Q_OK);
     slot_copy_end_scan(move->copy);
     view->ops->close(view);
 }
@@ -312,7 +312,12 @@ TEST(an_entry_reads_a_megabyte_of_moved_keys_and_skips_the_slots_that_stay)
     }
     hand_over(&move, &move.source, SLOT_COUNT | (int64_t)SLOT_COUNT << 16 | HANDOVER_BOUNDED);
     EXPECT(rows_of_space(&move.source, SPACE_KEY) == 28);
-    for (int i = 0; i < 3; i++) {
+    for (int64_t halvings = 1; halvings <= 3; halvings++) {
+        (void)write_one(&move.source,
+                        (struct request){.op = OP_CLEAN, .b = halvings << CLEAN_HALVINGS_SHIFT});
+    }
+    EXPECT(rows_of_space(&move.source, SPACE_KEY) == 28 - 2 - 1 - 1);
+    for (int i = 0; i < 2; i++) {
         (void)write_one(&move.source, (struct request){.op = OP_CLEAN});
     }
     EXPECT(handover_is_done(&move.source.machine.handover));

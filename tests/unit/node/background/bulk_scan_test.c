@@ -1,5 +1,6 @@
 /* Bulk scans and their pacer, on a context with a simulated clock and worker. */
 #include "base/disk_allowance.h"
+#include "base/min_max.h"
 #include "harness/test.h"
 #include "node/background/bulk_scan.h"
 #include "node/context/context.h"
@@ -20,6 +21,13 @@ struct job {
 static struct node_context ctx;
 static struct fetch slice_cost; /* What the worker reports of each slice. */
 static struct list running;
+static uint64_t loop_cpu_us;
+
+static uint64_t cpu_ms(void *context)
+{
+    (void)context;
+    return loop_cpu_us / 1000;
+}
 
 static void start(void *context, struct fetch *fetch)
 {
@@ -43,7 +51,7 @@ static void put(uint8_t value)
 static void open_node(void)
 {
     static const struct fetcher fetcher = {.start = start, .cancel = cancel};
-    static const struct env env = {.fetcher = &fetcher};
+    static const struct env env = {.fetcher = &fetcher, .cpu_ms = cpu_ms};
     static struct memory_ledger unlimited;
     ctx = (struct node_context){.env = &env, .engine = memory_engine_new(), .now_ms = 60000};
     ctx.ledger = &unlimited;
@@ -216,20 +224,62 @@ TEST(jobs_leave_the_disk_to_a_slow_log_but_none_starves)
     close_node(jobs, 2);
 }
 
+struct steps {
+    uint64_t keys;
+    uint64_t keys_max; /* Of one step. */
+    uint64_t cpu_us;
+};
+
+/* Runs a reshard for 20 s. A key takes 4 us, and clients take `client_percent` of the time. After a
+ * step, the next one is ready in `latency_ms`. */
+static struct steps run_reshard(uint32_t pace, uint64_t client_percent, uint64_t latency_ms)
+{
+    struct steps steps = {0};
+    open_node();
+    ctx.options.reshard_pace = pace;
+    uint64_t ready_ms = 0;
+    for (uint64_t ms = 0; ms < 20000; ms++, ctx.now_ms++) {
+        loop_cpu_us += 10 * client_percent;
+        pacer_note_served(ctx.pacer, client_percent * (ms + 1));
+        if (ms >= ready_ms && !pacer_reshard_rests(ctx.pacer)) {
+            const uint64_t keys = RESHARD_STEP_KEYS >> pacer_reshard_halvings(ctx.pacer);
+            pacer_note_reshard_step(ctx.pacer);
+            steps.keys += keys;
+            steps.keys_max = max_u64(steps.keys_max, keys);
+            steps.cpu_us += 4 * keys;
+            loop_cpu_us += 4 * keys;
+            ready_ms = ms + max_u64(latency_ms, 4 * keys / 1000);
+        }
+    }
+    close_node(NULL, 0);
+    return steps;
+}
+
 TEST(a_reshard_works_for_its_share_of_the_time)
 {
     for (uint32_t percent = 1; percent <= 100; percent += 33) {
-        struct job job;
-        open_node();
-        ctx.options.reshard_pace = percent;
-        begin_job(&job, JOB_RESHARD, false);
-        for (int i = 0; i < 20000; i++) {
-            (void)pacer_reshard_rests(ctx.pacer);
-            run_for(1, 0);
-        }
-        EXPECT(is_about(job.slices, UINT64_C(200) * percent));
-        close_node(&job, 1);
+        EXPECT(is_about(run_reshard(percent, 0, 0).cpu_us, UINT64_C(200000) * percent));
     }
+}
+
+TEST(beside_clients_a_reshard_takes_small_steps_and_never_starves)
+{
+    const struct steps light = run_reshard(50, 10, 0);
+    EXPECT(light.keys_max == 128 && is_about(light.cpu_us, UINT64_C(200000) * (25 - 10)));
+    const struct steps saturated = run_reshard(50, 100, 0);
+    EXPECT(saturated.keys_max == 128 && is_about(saturated.keys, UINT64_C(20) * 12800));
+    EXPECT(run_reshard(50, 10, 100).keys_max == RESHARD_STEP_KEYS);
+}
+
+TEST(a_reshard_goes_on_soon_after_a_freeze_that_an_outage_has_prolonged)
+{
+    open_node();
+    ctx.options.reshard_pace = 10;
+    pacer_note_freeze(ctx.pacer, 600000);
+    EXPECT(pacer_reshard_rests(ctx.pacer));
+    ctx.now_ms += 2000;
+    EXPECT(!pacer_reshard_rests(ctx.pacer));
+    close_node(NULL, 0);
 }
 
 TEST_MAIN(CASE(a_pinned_scan_reads_one_state_and_any_other_that_of_each_slices_start),
@@ -237,4 +287,6 @@ TEST_MAIN(CASE(a_pinned_scan_reads_one_state_and_any_other_that_of_each_slices_s
           CASE(each_job_keeps_to_its_part_of_the_rate),
           CASE(all_jobs_share_half_a_core_evenly_while_the_node_is_busy),
           CASE(jobs_leave_the_disk_to_a_slow_log_but_none_starves),
-          CASE(a_reshard_works_for_its_share_of_the_time))
+          CASE(a_reshard_works_for_its_share_of_the_time),
+          CASE(beside_clients_a_reshard_takes_small_steps_and_never_starves),
+          CASE(a_reshard_goes_on_soon_after_a_freeze_that_an_outage_has_prolonged))
