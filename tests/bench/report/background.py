@@ -11,7 +11,7 @@ import time
 import probes
 from generator import Load, quantile_us
 from grow import is_spread
-from harness import expect
+from harness import expect, wait_until
 
 from .loads import TOLERANCE, generator
 from .systems import Quorate, metric
@@ -69,6 +69,7 @@ def watched_load(system, at, work, **flags):
     Returns the load's intervals, those spans, and the spans of the storage engine."""
     with Load(system.ports(at), **{**system.flags(), **flags}, reads=0, clients=CLIENTS,
               warm_up_ms=0, duration_ms=86400000, every_ms=round(INTERVAL_S * 1000)) as load:
+        wait_until(lambda: load.process.stdout() or load.process.stderr(), 60, "the load begins")
         time.sleep(WARM_UP_S)
         began, watch = probes.now(), Watch(system)
         spans = work(watch)
