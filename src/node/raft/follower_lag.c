@@ -1,6 +1,7 @@
 #include "node/raft/follower_lag.h"
 
 #include "base/check.h"
+#include "base/min_max.h"
 #include "base/os/heap.h"
 #include "node/context/context.h"
 #include "node/links/peers.h"
@@ -90,9 +91,9 @@ static bool is_level(const struct raft *raft,
 static uint64_t beats_allowed(const struct replica *leader, node_id id)
 {
     const uint64_t trip_ms = links_peer(leader->groups->links, id)->clock.sample.round_trip_ms;
-    const uint64_t ms = READY_LAG_MS + (trip_ms < ROUND_TRIP_MS_MAX ? trip_ms : ROUND_TRIP_MS_MAX);
+    const uint64_t ms = READY_LAG_MS + min_u64(trip_ms, ROUND_TRIP_MS_MAX);
     const uint64_t beats = ms / leader->raft.config.heartbeat_ms;
-    return 1 + (beats > 0 ? beats : 1);
+    return 1 + max_u64(beats, 1);
 }
 
 /* Higher is better: a running process, then room on its disk, then readiness. */
@@ -140,7 +141,7 @@ void follower_lag_note_reply(struct replica *replica, const struct raft_message 
     }
     const raft_index applied = reply->index > 0 ? reply->index - 1 : UINT64_MAX;
     /* Replies may be reordered, and a quiet group would get no later one. */
-    lag->applied = applied > lag->applied || lag->applied == UINT64_MAX ? applied : lag->applied;
+    lag->applied = lag->applied == UINT64_MAX ? applied : max_u64(applied, lag->applied);
     if (progress->match_index >= lag->wanted_match && lag->applied >= lag->wanted_applied) {
         begin_round(lag, raft, is_level(raft, progress, lag) ? 0 : lag->beats);
     }
@@ -149,8 +150,7 @@ void follower_lag_note_reply(struct replica *replica, const struct raft_message 
 void follower_lag_tick(struct replica *replica)
 {
     const struct raft *raft = &replica->raft;
-    const uint64_t now_ms =
-        raft->now_ms > replica->ctx->now_ms ? raft->now_ms : replica->ctx->now_ms;
+    const uint64_t now_ms = max_u64(raft->now_ms, replica->ctx->now_ms);
     if (raft->role == RAFT_LEADER && !raft->quiet && now_ms >= raft->heartbeat_deadline_ms) {
         count_beat(replica);
     }
@@ -163,7 +163,7 @@ bool follower_is_ready(const struct replica *leader, node_id id)
     if (lag == NULL || progress->state != RAFT_REPLICATE) {
         return false;
     }
-    const uint64_t beats = lag->beats > lag->last_beats ? lag->beats : lag->last_beats;
+    const uint64_t beats = max_u64(lag->beats, lag->last_beats);
     return is_level(&leader->raft, progress, lag) || beats <= beats_allowed(leader, id);
 }
 

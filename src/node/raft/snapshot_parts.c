@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/hash.h"
+#include "base/min_max.h"
 #include "base/os/heap.h"
 #include "store/ingester.h"
 
@@ -117,7 +118,7 @@ int snapshot_part_hash(const struct files *files, uint32_t number, uint64_t *out
     uint64_t hash = size;
     uint8_t *block = heap_alloc_raw(HASH_BLOCK_SIZE);
     for (uint64_t at = 0; err == Q_OK && at < size; at += HASH_BLOCK_SIZE) {
-        const size_t wanted = size - at < HASH_BLOCK_SIZE ? (size_t)(size - at) : HASH_BLOCK_SIZE;
+        const size_t wanted = min_u64(size - at, HASH_BLOCK_SIZE);
         size_t got = 0;
         err = files->read(files->context, file, at, block, wanted, &got);
         err = err == Q_OK && got < wanted ? Q_EIO : err;
