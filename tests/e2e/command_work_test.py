@@ -7,7 +7,6 @@ and any other once for every 100 rows. So ten times the size is ten times the wo
 
 In a command, {n} is the number of an existing row, {k} that of its collection, and {new} is unused.
 """
-import random
 import select
 import time
 
@@ -17,14 +16,16 @@ from storage_work import DAY_MS, GROWTH_MAX, LIMIT_S, SIZE, counted_node, steps_
 ROWS_PER_CALL = 100
 SMALL = 50  # Elements of a small collection.
 TEXT = "v" * 20
-# Steps that a call may take besides its tenfold work. A slow disk makes a node prefetch the keys of
-# writes, and repeat reads. A larger collection also has another level in each tree that a command
-# descends. Walking the smallest tree instead would take 47 steps.
-PREFETCH_STEPS = 4
+# A lookup in a tree is logarithmic. A large collection has another level at ten times the size, so
+# two steps become three: 15 times the work. Each call on one may take this many steps for its
+# descents. Walking the smallest tree instead would take 47.
 DESCENT_STEPS = 16
-# A scan crosses fewer deleted rows than this before each of its 10 keys, or remembers them.
+# A scan of a snapshot crosses fewer deleted rows than this in a run, or remembers them.
 GAP_ROWS = 256
-ATTEMPTS = 4  # The counters also show the node's background work.
+# The counters also show the node's background work. And after a stalled read, a node takes its disk
+# for slow during SLOW_DISK_S: it then prefetches the keys of writes, and repeats reads.
+ATTEMPTS = 4
+SLOW_DISK_S = 5.1
 
 STRINGS = """GET {n}; MGET {n} {new}; STRLEN {n}; GETRANGE {n} 0 1; EXISTS {new}; TYPE {n}; TTL {n};
     SET {n} 1; INCR {n}; MSET {n} 1 {new} 1; SETEX {new} 9999 1; DEL {new}"""
@@ -62,31 +63,34 @@ class Counter:
 
     def __init__(self, node, size, small=None):
         self.node, self.size, self.small = node, size, small
-        self.steps, self.cliffs = {}, []
+        self.steps, self.cliffs, self.calls = {}, [], 0
 
-    def count(self, name, run, spare=0):
-        for _ in range(ATTEMPTS):
+    def count(self, name, run, spare=0, calls=1):
+        """A call is one step by itself, even if its batch has read its rows already."""
+        self.calls += calls
+        for attempt in range(ATTEMPTS):
+            time.sleep(SLOW_DISK_S if attempt > 1 else 0)
             before = self.node.work()
             run()
-            steps = self.steps[name] = steps_of(self.node.work_since(before))
+            steps = self.steps[name] = calls + steps_of(self.node.work_since(before))
             if self.small is None or steps <= GROWTH_MAX * self.small[name] + spare:
                 return
         self.cliffs.append(f"{name}: {self.small[name]} steps, then {steps}")
 
     def once(self, lines):
-        """A read may start again 32 times on a slow disk, so it may take a step for each row."""
         for line in lines.split(";"):
-            self.count(line.strip(), lambda: self.node.send([line.split()]), self.size)
+            self.count(line.strip(), lambda: self.node.send([line.split()]))
 
-    def often(self, state, lines, numbers, spare=PREFETCH_STEPS, per_key=None):
-        picks = random.choices(numbers, k=self.size // ROWS_PER_CALL)
+    def often(self, state, lines, numbers, spare=0, per_key=None):
+        calls = self.size // ROWS_PER_CALL
+        picks = [numbers[call * len(numbers) // calls] for call in range(calls)]
         for line in lines.split(";"):
             now = int(time.time() * 1000)
             commands = [
                 part.format(n=n, k=n // (per_key or self.size), new=f"new{call}", now=now).split()
                 for call, n in enumerate(picks) for part in line.split(", ")]
             self.count(f"{state}: {line.strip()}", lambda: self.node.send(commands),
-                       spare * len(commands))
+                       spare * len(commands), len(commands))
 
 
 def shape(what):
@@ -99,9 +103,9 @@ def shape(what):
 
         @case(f"{what}: no command has a cliff at ten times the size")
         def check():
-            small = measure(SIZE).steps
-            expect(sum(small.values()) > len(small), "nothing was counted")
-            equal(measure(10 * SIZE, small).cliffs, [])
+            small = measure(SIZE)
+            expect(sum(small.steps.values()) > small.calls + len(small.steps), "nothing counted")
+            equal(measure(10 * SIZE, small.steps).cliffs, [])
     return register
 
 
@@ -116,13 +120,12 @@ def pairs(numbers, second=None):
 def count_strings(node, size, counter, lines):
     numbers = range(size)
     node.send(("MSET", *pairs(batch)) for batch in batches(numbers))
-    counter.often("new", f"{lines}; SCAN 0", numbers)
-    counter.often("new", "RANDOMKEY", numbers, GAP_ROWS)
+    counter.often("new", f"{lines}; SCAN 0; RANDOMKEY", numbers)
     counter.once("KEYS none*; DBSIZE")
     node.send(("DEL", *batch) for batch in batches(numbers[5:]))
     wait_until(lambda: node.metrics().get("tombstones", 0) == 0, LIMIT_S, "deletions are stable")
     counter.often("deleted", lines, numbers[:5])
-    counter.often("deleted", "SCAN 0; RANDOMKEY", numbers, 10 * GAP_ROWS)
+    counter.often("deleted", "SCAN 0; RANDOMKEY", numbers)
 
 
 @shape("strings")
