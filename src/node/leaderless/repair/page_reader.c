@@ -38,11 +38,33 @@ static const struct placement *placement_of(const struct page *page)
                : NULL;
 }
 
+/* Whether the placements allow a key of this replica to belong to the page's shard. */
+static bool may_share_keys(const struct page_reader *reader, const struct placement *after)
+{
+    const struct view *view = &reader->replica->ctx->view;
+    const struct cluster_shard *source = cluster_map_shard(view->map, reader->replica->group);
+    const struct cluster_shard *target = cluster_map_shard(view->map, reader->page.group);
+    const struct placement *before = source != NULL ? view_placement(view, source->keyspace) : NULL;
+    if (before == NULL || before->kind != after->kind || target == NULL ||
+        target->index >= after->shard_count) {
+        return true;
+    }
+    bool *takes = heap_alloc(after->shard_count * sizeof *takes);
+    placement_takers(before, after, source->index, 0, SLOT_COUNT, takes);
+    const bool may_share = takes[target->index];
+    heap_free(takes);
+    return may_share;
+}
+
 /* Moves *place forward to the next range that may have keys for the page's shard, and returns the
  * end of that range. Only placement by slots follows the order of the keys. */
-static uint64_t seek_range(const struct page *page, uint64_t *place)
+static uint64_t seek_range(const struct page_reader *reader, uint64_t *place)
 {
+    const struct page *page = &reader->page;
     const struct placement *placement = placement_of(page);
+    if (placement != NULL && *place == 0 && !may_share_keys(reader, placement)) {
+        *place = KEY_PLACE_END;
+    }
     if (placement == NULL || placement->kind != CLUSTER_PLACEMENT_SLOTS) {
         return KEY_PLACE_END;
     }
@@ -66,7 +88,7 @@ static void plan_stored(struct page_reader *reader, size_t keys_max)
     struct stored_slice *stored = &reader->stored;
     stored->known = reader->known;
     stored->place = reader->position.place;
-    stored->end = seek_range(&reader->page, &stored->place);
+    stored->end = seek_range(reader, &stored->place);
     if (stored->place >= KEY_PLACE_END) {
         reader->position.place = 0;
         return;
@@ -257,7 +279,7 @@ void page_reader_begin(struct page_reader *reader, size_t keys_max)
 bool page_reader_is_past_keys(const struct page_reader *reader)
 {
     uint64_t place = reader->position.place;
-    (void)seek_range(&reader->page, &place); /* Only its start matters. */
+    (void)seek_range(reader, &place); /* Only its start matters. */
     return place >= KEY_PLACE_END;
 }
 

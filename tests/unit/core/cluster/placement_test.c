@@ -4,6 +4,7 @@
 #include "harness/test.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 static struct cluster_map map;
 
@@ -440,7 +441,57 @@ TEST(descriptions_that_do_not_fit_their_kind_are_refused)
     EXPECT(!placement_fits(&keyspace));
 }
 
-TEST_MAIN(CASE(the_first_slots_are_contiguous_and_equal),
+/* Returns how many pairs of an old and a new shard may share keys. */
+static size_t check_takers(const struct placement *before, const struct placement *after)
+{
+    bool takes[8][8] = {{false}};
+    size_t pair_count = 0;
+    for (uint32_t i = 0; i < before->shard_count; i++) {
+        placement_takers(before, after, i, 0, SLOT_COUNT, takes[i]);
+        for (size_t j = 0; j < after->shard_count; j++) {
+            pair_count += takes[i][j];
+        }
+    }
+    for (uint64_t n = 0; n < 5000; n++) {
+        const uint64_t word = hash_bytes(bytes_of(&n, sizeof n));
+        const struct bytes key = bytes_of(&word, sizeof word);
+        REQUIRE(takes[placement_index_of_key(before, key)][placement_index_of_key(after, key)]);
+    }
+    return pair_count;
+}
+
+/* Each shard has one letter: its label, or the first key of its range. */
+static size_t check_letters(enum cluster_placement kind, const char *before, const char *after)
+{
+    const char *letters[] = {before, after};
+    struct placement placements[2];
+    for (size_t i = 0; i < 2; i++) {
+        struct cluster_keyspace keyspace = maps_keyspace(1, kind, (uint16_t)strlen(letters[i]));
+        keyspace.engine = CLUSTER_ENGINE_LEADERLESS;
+        struct cluster_split splits[8] = {0};
+        for (size_t j = 0; j < keyspace.shard_count; j++) {
+            splits[j] = maps_split((const char[]){letters[i][j], '\0'});
+            splits[j].size = letters[i][j] != ' ';
+        }
+        placement_build_alone(&placements[i], &keyspace, splits, malloc(placement_size(&keyspace)));
+    }
+    const size_t pair_count = check_takers(&placements[0], &placements[1]);
+    free(placements[0].points);
+    free(placements[1].points);
+    return pair_count;
+}
+
+TEST(the_takers_of_a_shard_get_all_its_keys_and_are_few)
+{
+    EXPECT(check_letters(CLUSTER_PLACEMENT_RENDEZVOUS, "abcd", "abcde") == 4 + 4);
+    EXPECT(check_letters(CLUSTER_PLACEMENT_RENDEZVOUS, "abcd", "acd") == 3 + 3);
+    EXPECT(check_letters(CLUSTER_PLACEMENT_RENDEZVOUS, "abc", "dca") == 2 + 3 + 2);
+    EXPECT(check_letters(CLUSTER_PLACEMENT_RANGES, " hq", " hqd") == 4);
+    EXPECT(check_letters(CLUSTER_PLACEMENT_RANGES, " hq", " dm") == 5);
+}
+
+TEST_MAIN(CASE(the_takers_of_a_shard_get_all_its_keys_and_are_few),
+          CASE(the_first_slots_are_contiguous_and_equal),
           CASE(slots_that_do_not_divide_differ_by_one),
           CASE(slots_stay_even_and_move_the_least_whatever_the_number_of_shards),
           CASE(tables_of_slots_and_their_blends_agree_with_the_definition),
