@@ -103,7 +103,6 @@ static void start_groups(struct node *node)
     X(control, claims_tick, claims_deadline)                                                       \
     X(control, map_tick, map_deadline)                                                             \
     X(links, upgrade_turn, upgrade_deadline)                                                       \
-    X(router, counting_step, counting_deadline)                                                    \
     X(router, largest_keys_turn, largest_keys_deadline)                                            \
     X(control, log_feed_turn, log_feed_deadline)                                                   \
     X(groups, archive_holds_tick, archive_holds_deadline)                                          \

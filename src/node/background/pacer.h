@@ -22,6 +22,7 @@ enum background_job {
     JOB_BACKUP,
     JOB_CHECKSUM,
     JOB_SCRUB,
+    JOB_COUNT,
     JOB_FOLLOWER /* Its pace is set by a job on another node. */
 };
 

@@ -184,8 +184,6 @@ void scan_snapshots_stop(struct router *router);
 /* counting.c */
 /* Starts counting the keys that exist now and have not expired by shard time. */
 void counting_begin(struct router *router, struct machine *machine, struct node_request *request);
-void counting_step(struct router *router);
-uint64_t counting_deadline(const struct router *router);
 
 /* expiring.c */
 /* A leader's clock for expiry. It is never behind a timestamp that the replica has issued or
