@@ -28,6 +28,7 @@ VALUE_SIZE = 200
 # About the bytes that are stored beside a value.
 KEY_OVERHEAD = 40
 ELEMENT_OVERHEAD = 20
+EXPIRY_OVERHEAD = 50
 FIELDS = 50
 RATE = 16 * MIB
 READ_FACTOR_MAX = 2.5
@@ -75,15 +76,24 @@ def one_large_hash(size):
     return [("HSET", "a", *pairs) for pairs in batches(random.sample(range(size), size))]
 
 
+def one_large_hash_with_expiring_fields(size):
+    return [("HSETEX", "a", "EX", 86400, "FIELDS", FIELDS, *pairs)
+            for pairs in batches(random.sample(range(size), size))]
+
+
+def one_large_set(size):
+    return [("SADD", "a", *pairs[1::2]) for pairs in batches(range(size))]
+
+
 class Shard:
     """Two nodes, one of which holds the only shard of keyspace 1."""
 
-    def __init__(self, serve, engine):
+    def __init__(self, serve, engine, layout=("--shards", 1)):
         self.serve = serve
         self.node = Node(serve, None)
         self.start()
         self.node.tool("keyspace", "create", "k", "--number", 1, "--engine", engine,
-                       "--shards", 1, "--rf", 1)
+                       "--rf", 1, *layout)
         self.id, self.holder = self.about()["id"], self.about()["replicas"][0]
 
     def ask(self, node, path, method="GET", body=None):
@@ -187,9 +197,6 @@ JOBS = {"raft": (backup, row_backup, refill, checksum, reshard),
 RATES = {refill: RATE, checksum: RATE / 16, scrub: RATE / 4}
 # These run on both replicas. Each one also answers the scrub of the other.
 READERS = {checksum: 2, scrub: 4, reshard: 2}
-# NEEDSWORK: a backup reads records in key order, twice, and a block for each run of pages. So these
-# shapes exceed READ_FACTOR_MAX once they outgrow the block cache.
-SCATTERED_FACTORS_MAX = {small_hashes: 3, one_large_hash: 17}
 
 
 def run_job(shard, job):
@@ -205,6 +212,7 @@ def run_job(shard, job):
 def check_job(engine, shape, size, job, work):
     read = work["workers"] + work["loop"]
     row_size = VALUE_SIZE + (KEY_OVERHEAD if "strings" in shape.__name__ else ELEMENT_OVERHEAD)
+    row_size += EXPIRY_OVERHEAD if shape is one_large_hash_with_expiring_fields else 0
     factor = read / (READERS.get(job, 1) * size * row_size)
     in_loop = work["loop"]
     if job is reshard:  # Applying its entries reads rows again, from the page cache.
@@ -212,8 +220,7 @@ def check_job(engine, shape, size, job, work):
     text = (f"{job.__name__} of {size} values: {factor:.2f} times the data, "
             f"{100 * in_loop / max(read, 1):.1f} % in the loop, {work['steps']:.0f} steps")
     note(text)
-    is_scattered = (engine, job) == ("raft", backup) and shape in SCATTERED_FACTORS_MAX
-    expect(0 < factor <= (SCATTERED_FACTORS_MAX[shape] if is_scattered else READ_FACTOR_MAX), text)
+    expect(0 < factor <= READ_FACTOR_MAX, text)
     slack = FOLLOWER_LAG_SIZE if (engine, job) == ("raft", reshard) else OTHER_READS_SIZE
     expect(in_loop <= LOOP_SHARE_MAX * read + slack, f"{text}: {work}")
     if job in RATES and shape is not mostly_deleted_strings:
@@ -289,11 +296,51 @@ def register_engine(engine):
                 equal(client.ok("MGET", *values), list(values.values()))
 
 
+def register_placement(placement, before, after):
+    @case(f"leaderless, {placement}: a reshard from {before} to {after} shards reads little",
+          long_only=placement != "rendezvous")
+    def check():
+        with Serve(1, OPTIONS) as serve:
+            shard = Shard(serve, "leaderless", ("--placement", placement, "--shards", before))
+            shard.send(strings(SIZE))
+            shard.restart()
+            started = shard.work()
+            shard.node.tool("reshard", "k", "--shards", after)
+            work = shard.work_since(started)
+            factor = (work["workers"] + work["loop"]) / (SIZE * (VALUE_SIZE + KEY_OVERHEAD))
+            note(f"{factor:.2f} times the data")
+            expect(0 < factor <= READ_FACTOR_MAX, work)
+            with Resp(serve.resp(1), limit_s=LIMIT_S) as client:
+                client.ok("SELECT", 1)
+                equal(client.ok("DBSIZE"), SIZE)
+
+
+@case("leaderless: DBSIZE counts the keys outside the event loop")
+def count():
+    with Serve(1, OPTIONS) as serve:
+        shard = Shard(serve, "leaderless")
+        shard.send(strings(2 * SIZE))
+        shard.restart()
+        before = shard.work()
+        with Resp(serve.resp(1), limit_s=LIMIT_S) as client:
+            client.ok("SELECT", 1)
+            equal(client.ok("DBSIZE"), 2 * SIZE)
+        work = shard.work_since(before)
+        note(work)
+        expect(work["workers"] > 0 and work["loop"] <= OTHER_READS_SIZE, work)
+
+
+register_placement("rendezvous", 5, 6)
+register_placement("rendezvous", 6, 5)
+register_placement("ring", 5, 6)
+register_placement("mod", 3, 6)
 register_shape("raft", strings, long_only=True)
 register_shape("raft", mostly_deleted_strings, long_only=True)
 register_shape("raft", small_hashes)
 register_shape("raft", one_large_list, long_only=True)
 register_shape("raft", one_large_hash)
+register_shape("raft", one_large_hash_with_expiring_fields, long_only=True)
+register_shape("raft", one_large_set, long_only=True)
 register_shape("leaderless", strings)
 register_shape("leaderless", mostly_deleted_strings, long_only=True)
 register_shape("leaderless", small_hashes, long_only=True)

@@ -113,6 +113,24 @@ def formats():
             expect(backup["fetched"] < backup["stored"], backup)
 
 
+@case("a full backup through a spool, plain or encrypted, has the bytes of one that reads twice")
+def spooled():
+    key = new_directory() / "key"
+    key.write_text(random.randbytes(32).hex())
+    key.chmod(0o600)
+    with Scene() as scene:
+        empty = scene.backup()
+        scene.fill(range(3000), 1000, prefix="")
+        scene.client.ok("RPUSH", "list", *range(5000))
+        scene.quorate("reshard", "default", "--shards", 2)
+        by_slots = scene.backup("--since", empty["directory"])
+        for backup in (scene.backup(), scene.backup("--encryption-key-file", key)):
+            expect(backup["fetched"] < backup["stored"], backup)
+            equal(backup["stored"], by_slots["stored"])
+        equal(*([shard["checksum"] for shard in shards(each)]
+                for each in (scene.backup(), by_slots)))
+
+
 @case("a shard is rewritten, without being fetched, when its deltas are many or waste space")
 def rewrites():
     with Scene() as scene:

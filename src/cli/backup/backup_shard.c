@@ -3,6 +3,7 @@
 #include "base/min_max.h"
 #include "base/os/clock.h"
 #include "cli/backup/backup.h"
+#include "cli/backup/shard_spool.h"
 #include "db/archive/row_page.h"
 
 #include <inttypes.h>
@@ -168,19 +169,27 @@ static unsigned format_limit(const struct backup *backup)
     return version > 1 ? (unsigned)version : RECORD_FORMAT_1;
 }
 
+/* Once the node has read all keys of the cut. */
+static void settle_format(struct backup *backup, const struct cut *cut, struct shard_table *table)
+{
+    if (table->keys == 0 || table->format > RECORD_FORMAT_1) {
+        return;
+    }
+    const unsigned seen = cut_seen_format(&backup->cuts, cut);
+    const unsigned format = seen > 0 ? seen : format_limit(backup);
+    table->format =
+        format >= RECORD_FORMAT_5 ? RECORD_FORMAT_5 : (unsigned)min_u64(format, RECORD_FORMAT_3);
+}
+
 int backup_read_table(struct backup *backup,
                       const struct backup_shard *shard,
                       struct shard_table *out_table)
 {
     const int result = cut_read_table(&backup->cuts, &shard->cut, 0, out_table);
-    if (result != Q_OK || out_table->keys == 0 || out_table->format > RECORD_FORMAT_1) {
-        return result;
+    if (result == Q_OK) {
+        settle_format(backup, &shard->cut, out_table);
     }
-    const unsigned seen = cut_seen_format(&backup->cuts, &shard->cut);
-    const unsigned format = seen > 0 ? seen : format_limit(backup);
-    out_table->format =
-        format >= RECORD_FORMAT_5 ? RECORD_FORMAT_5 : (unsigned)min_u64(format, RECORD_FORMAT_3);
-    return Q_OK;
+    return result;
 }
 
 int backup_finish_file(struct backup *backup,
@@ -237,6 +246,65 @@ static int copy_slots(struct backup *backup, struct backup_shard *shard)
     return result;
 }
 
+/* Q_ESTALE: the spool has failed. */
+static int fill_spool(struct backup *backup,
+                      const struct backup_shard *shard,
+                      struct shard_spool *spool,
+                      struct shard_table *table)
+{
+    const struct cut_run run = {.content = "records", .to = SHARD_SLOTS_MAX};
+    const char *placement = json_string_value(json_object_get(shard->keyspace, "placement"));
+    const int64_t slot_sharers =
+        strcmp(placement, "slots") == 0 ? cluster_number(shard->keyspace, "shards") : 1;
+    struct buf page = {0};
+    int result = Q_EAGAIN;
+    for (uint64_t number = 0; result == Q_EAGAIN; number++) {
+        buf_clear(&page);
+        result = cut_read_page(&backup->cuts, &shard->cut, &run, number, &page);
+        result = result == Q_OK ? shard_spool_add(spool, buf_bytes(&page), table) : result;
+        backup->fetched += buf_size(&page) - (result == Q_OK ? RECORD_END_SIZE : 0);
+        backup->shard_progress = (double)table->count * (double)slot_sharers / SHARD_SLOTS_MAX;
+        result = result == Q_EAGAIN && !backup_tick(backup) ? Q_EUNAVAILABLE : result;
+    }
+    buf_deinit(&page);
+    return result == Q_EIO ? Q_ESTALE : result;
+}
+
+/* Likewise. */
+static int drain_spool(struct backup *backup,
+                       struct shard_spool *spool,
+                       struct shard_writer *writer)
+{
+    struct bytes records;
+    int result = Q_OK;
+    do {
+        result = shard_spool_take(spool, &records) ? shard_writer_add(writer, records) : Q_ECORRUPT;
+        result = result == Q_OK && !backup_tick(backup) ? Q_EUNAVAILABLE : result;
+    } while (result == Q_OK && records.size > 0);
+    return result == Q_ECORRUPT ? Q_ESTALE : result;
+}
+
+/* Computes the table from the records, so that the node reads the shard only once. Q_ESTALE: there
+ * is no spool, or it has failed. */
+static int copy_through_spool(struct backup *backup, struct backup_shard *shard)
+{
+    struct shard_spool *spool = shard_spool_new(backup->store);
+    struct shard_table table = {.format = shard->cut.format};
+    int result = spool != NULL ? fill_spool(backup, shard, spool, &table) : Q_ESTALE;
+    if (result == Q_OK) {
+        struct shard_writer writer;
+        settle_format(backup, &shard->cut, &table);
+        result =
+            shard_writer_open(&writer, backup->store, backup_file_number(backup, shard), &table);
+        result = result == Q_OK ? drain_spool(backup, spool, &writer) : result;
+        result = result == Q_OK ? backup_finish_file(backup, shard, &writer) : result;
+        shard_writer_deinit(&writer);
+    }
+    shard_table_deinit(&table);
+    shard_spool_free(spool);
+    return result;
+}
+
 static int copy_rows(struct backup *backup, struct backup_shard *shard)
 {
     const struct cut_run run = {.content = "rows"};
@@ -270,7 +338,8 @@ static int try_copy(struct backup *backup, struct backup_shard *shard)
         return copy_rows(backup, shard);
     }
     shard->cut.format = cut_record_format(backup->map, shard->keyspace);
-    const int result = backup_copy_changes(backup, shard);
+    const int result = backup->old.manifest != NULL ? backup_copy_changes(backup, shard)
+                                                    : copy_through_spool(backup, shard);
     return result == Q_ESTALE ? copy_slots(backup, shard) : result;
 }
 

@@ -8,12 +8,12 @@
 struct dump {
     enum record_kind kind; /* Of the record, ... */
     uint64_t count;        /* ... and the number of its values. */
+    uint64_t index;        /* Of the next element. */
     /* The rest is private. */
     struct collection *collection; /* Borrowed. */
     const struct type *type;
     uint64_t alive_ms;
-    uint64_t index; /* Of the next element, ... */
-    size_t part;    /* ... and of its next value. */
+    size_t part; /* Of that element's next value. */
 };
 
 /* Fields of a hash that expire up to `alive_ms` are left out. */

@@ -1,8 +1,6 @@
 #include "db/types/field_expiry.h"
 
 #define FIELDS 0
-/* Key: that of the field. Value: its time, u64. */
-#define TIME_OF_FIELD 2
 /* Key: the time, big endian, then the key of the field. */
 #define BY_TIME 3
 

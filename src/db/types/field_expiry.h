@@ -5,6 +5,9 @@
 
 #include "db/collection/collection.h"
 
+/* One of those trees. Key: that of the field. Value: its time, u64. */
+#define TIME_OF_FIELD 2
+
 /* The fields that have an expiry time. */
 uint64_t field_expiry_count(const struct collection *hash);
 /* Those of them whose time is not after `ms`. */

@@ -212,6 +212,11 @@ void bulk_scan_set_output(struct bulk_scan *scan, size_t size)
     scan->output_size = size;
 }
 
+void bulk_scan_count_file_bytes(struct bulk_scan *scan, uint64_t size)
+{
+    scan->all->totals.file_bytes += size;
+}
+
 struct bulk_scans *bulk_scans_new(struct node_context *ctx)
 {
     struct bulk_scans *scans = heap_alloc(sizeof *scans);

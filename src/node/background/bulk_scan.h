@@ -58,6 +58,8 @@ bool bulk_scan_is_early(const struct bulk_scan *scan);
 bool bulk_scan_is_full(const struct bulk_scan *scan);
 /* For `read`: the bytes that the slice will send count against the rate, instead of those read. */
 void bulk_scan_set_output(struct bulk_scan *scan, size_t size);
+/* For `end`: the slice has also read so much from files other than the engine's. */
+void bulk_scan_count_file_bytes(struct bulk_scan *scan, uint64_t size);
 
 /* ---- all scans of a node ---- */
 

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "base/mark.h"
+#include "base/min_max.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "db/archive/row_page.h"
@@ -13,6 +14,7 @@
 #include "node/leaderless/shards.h"
 #include "node/leaderless/time_lead.h"
 #include "node/raft/chunk_reader.h"
+#include "node/raft/disk_space.h"
 #include "node/raft/groups.h"
 #include "node/raft/replica.h"
 #include "node/router/requests.h"
@@ -24,6 +26,9 @@
 #define ASK_MS  50
 /* Ids are numbers in JSON, which keeps 53 bits. */
 #define ID_BITS 53
+/* For sorting the pages of a collection (collection_reader.h). */
+#define SORT_MEMORY_MAX ((uint64_t)48 * 1024 * 1024)
+#define SORT_SIZE_MIN   ((uint64_t)2 * 1024 * 1024)
 
 struct cut {
     struct list link; /* In cuts->held, the one that was asked for longest ago first. */
@@ -51,6 +56,7 @@ struct cuts {
     struct list waiting;  /* Openings of leaderless shards. */
     uint64_t last_number; /* Of the cuts of this process. */
     uint64_t last_backup_ms;
+    const struct cut *sorter; /* The only one whose stream may sort pages; NULL = none. */
 };
 
 static struct cuts *cuts_of(struct control *control)
@@ -87,6 +93,9 @@ static void stop_stream(struct cut *cut)
         cut_stream_end(&cut->stream);
         chunk_reader_deinit(&cut->rows);
         cut->has_stream = false;
+    }
+    if (cut->control->cuts->sorter == cut) {
+        cut->control->cuts->sorter = NULL;
     }
 }
 
@@ -183,6 +192,8 @@ static void on_slice_read(void *owner, int err)
     struct cut *cut = owner;
     struct control *control = cut->control;
     const struct replica *replica = groups_replica(control->groups, cut->about.group);
+    bulk_scan_count_file_bytes(cut->scan, cut->stream.spool_read_size);
+    cut->stream.spool_read_size = 0;
     if (err != Q_OK) {
         drop(control, cut, err);
     } else if (replica != NULL && replica->fence.is_up) {
@@ -457,6 +468,24 @@ void node_cut_open_cancel(struct cut_opening *opening)
 
 /* ---- reading ---- */
 
+/* A collection that fits into a third of the block cache is read from there. The spool may take
+ * half of the disk's room above the reserve. */
+static void allow_sorting(struct control *control, struct cut *cut)
+{
+    const struct node_context *ctx = control->ctx;
+    const struct disk_status disk = node_disk_status(control->groups);
+    const uint64_t memory = ledger_limit(ctx->ledger, LEDGER_BULK, SORT_MEMORY_MAX);
+    const uint64_t cache = max_u64(ctx->ledger->accounts[LEDGER_BLOCK_CACHE].used, memory);
+    if (control->cuts->sorter == NULL && !cut->is_of_rows && disk.is_measured) {
+        control->cuts->sorter = cut;
+        cut->stream.sort_limits =
+            (struct sort_limits){.files = ctx->env->files,
+                                 .size_min = max_u64(cache / 3, SORT_SIZE_MIN),
+                                 .memory_max = memory,
+                                 .disk_max = minus_u64(disk.room, disk.usage.reserve) / 2};
+    }
+}
+
 static void begin_stream(struct node_context *ctx, struct cut *cut, const struct cut_page *page)
 {
     stop_stream(cut);
@@ -472,6 +501,7 @@ static void begin_stream(struct node_context *ctx, struct cut *cut, const struct
             cut->about.lead_ms),
         .lead_ms = cut->about.lead_ms,
     };
+    allow_sorting(cut->control, cut);
     if (cut->is_of_rows) {
         chunk_reader_init(&cut->rows, ctx, cut->view, cut->about.group, true);
     } else if (page->range_count > 0) {

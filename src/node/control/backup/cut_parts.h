@@ -6,6 +6,7 @@
 #include "db/machine/handover.h"
 #include "db/types/dump.h"
 #include "node/context/context.h"
+#include "node/control/backup/collection_reader.h"
 #include "node/control/backup/cut.h"
 #include "node/control/backup/cut_merged.h"
 
@@ -29,6 +30,8 @@ struct cut_stream {
     const struct cut_share *share;                           /* Borrowed; NULL = all keys. */
     bool (*includes)(const void *context, struct bytes key); /* A further filter; may be NULL. */
     const void *includes_context;
+    struct sort_limits sort_limits;
+    uint64_t spool_read_size; /* Out: grows with each slice. */
     enum cut_content content;
     unsigned format;
     uint64_t alive_ms;                /* As times are stored, ... */
@@ -36,14 +39,13 @@ struct cut_stream {
     struct engine_iterator *keys;     /* Owned; NULL before the first slice. */
     struct engine_iterator *elements; /* Owned: of the list, hash or set it is in; else NULL. */
     uint64_t elements_left;
-    const struct type *holds;     /* What that is. */
-    struct reader members;        /* Of the row of fields it is in, borrowed from `elements`. */
-    struct collection collection; /* Owned: the one it is in, if `is_in_tree`. */
-    struct dump dump;             /* Of that. */
-    struct buf scratch;           /* Owned: for its dump_entry. */
-    bool is_in_tree;
-    bool is_in_parts;         /* Of a value that merges: ... */
-    struct cut_merged merged; /* ... this one, borrowed from `keys`. */
+    const struct type *holds;       /* What that is. */
+    struct reader members;          /* Of the row of fields it is in, borrowed from `elements`. */
+    struct collection_reader *tree; /* Owned: of the collection it is in; else NULL. */
+    struct dump dump;               /* Of that. */
+    struct buf scratch;             /* Owned: for its dump_entry. */
+    bool is_in_parts;               /* Of a value that merges: ... */
+    struct cut_merged merged;       /* ... this one, borrowed from `keys`. */
     struct bytes rest; /* Of a value that does not fit: borrowed from the iterator it is in. */
     bool is_over;      /* The END is written. */
     /* Of the key it is in. */

@@ -80,9 +80,9 @@ void cut_stream_end(struct cut_stream *stream)
 {
     heap_free(stream->ranges);
     stream->ranges = NULL;
-    (void)collection_close(&stream->collection); /* The slice has reported its error. */
+    collection_reader_free(stream->tree);
+    stream->tree = NULL;
     buf_deinit(&stream->scratch);
-    stream->is_in_tree = false;
     if (stream->elements != NULL) {
         stream->engine->ops->iterator_free(stream->elements);
     }
@@ -227,10 +227,11 @@ static int begin_tree(struct cut_stream *stream,
                       struct reader *contents,
                       struct buf *out)
 {
-    collection_open_stored(&stream->collection, stream->engine, NULL, stream->group,
-                           read_bytes(contents, reader_left(contents)));
-    stream->is_in_tree = true;
-    stream->dump = dump_begin(&stream->collection, type_of(tag), stream->alive_ms);
+    stream->tree =
+        collection_reader_new(stream->engine, stream->group, tag,
+                              read_bytes(contents, reader_left(contents)), &stream->sort_limits);
+    stream->dump =
+        dump_begin(collection_reader_collection(stream->tree), type_of(tag), stream->alive_ms);
     record->kind = stream->dump.kind;
     record->count = stream->dump.count;
     stream->elements_left = record->count;
@@ -245,16 +246,21 @@ static int next_entry(struct cut_stream *stream, struct buf *out, struct budget 
 {
     if (stream->elements_left == 0) {
         end_key(stream);
-        stream->is_in_tree = false;
-        return collection_close(&stream->collection);
+        collection_reader_free(stream->tree);
+        stream->tree = NULL;
+        return Q_OK;
     }
     budget->keys--;
+    struct sort_step step;
     struct bytes value;
-    if (dump_next(&stream->dump, &stream->scratch, &value)) {
+    if (collection_reader_prepare(stream->tree, stream->dump.index, &step) &&
+        dump_next(&stream->dump, &stream->scratch, &value)) {
         stream->elements_left--;
         begin_value(stream, value, out, budget);
     }
-    return stream->collection.err;
+    spend(budget, step.size);
+    stream->spool_read_size += step.spool_size;
+    return collection_reader_collection(stream->tree)->err;
 }
 
 /* A string in chunks is an ordinary string record. Q_OK, Q_ECORRUPT or the engine's error. */
@@ -423,7 +429,7 @@ int cut_stream_slice(struct cut_stream *stream, struct buf *out)
             copy_rest(stream, out, &budget);
         } else if (stream->elements != NULL) {
             err = next_element(stream, out, &budget);
-        } else if (stream->is_in_tree) {
+        } else if (stream->tree != NULL) {
             err = next_entry(stream, out, &budget);
         } else if (stream->is_in_parts) {
             next_part(stream, out, &budget);

@@ -1,0 +1,51 @@
+/* Reads a whole collection in the order of its entries, with bounded memory and few disk reads.
+ *
+ * Pages are stored by number, and one that splits gets the next free number. So in a collection
+ * that was filled in random order, each leaf costs a whole block of the engine, about eight times
+ * its size. When the first leaves show that, and the block cache cannot hold the rest, the reader
+ * sorts the remaining pages through a temporary file (page_spool.h):
+ *
+ *   1. It walks the inner pages, and assigns each run of leaves to a bucket.
+ *   2. It reads the pages in stored order, and adds each to its bucket.
+ *   3. It loads one bucket at a time, and serves the collection's reads from that.
+ */
+#ifndef Q_NODE_CONTROL_BACKUP_COLLECTION_READER_H
+#define Q_NODE_CONTROL_BACKUP_COLLECTION_READER_H
+
+#include "db/collection/collection.h"
+#include "store/file.h"
+
+/* Zeroed: nothing is sorted. */
+struct sort_limits {
+    struct files *files; /* Borrowed: where the spool goes. */
+    uint64_t size_min;   /* Of a collection that is worth sorting. */
+    uint64_t memory_max;
+    uint64_t disk_max;
+};
+
+struct collection_reader;
+
+/* `contents` are those of the key's row, and are borrowed like `engine`. `tag` is its type. The
+ * caller owns the result. */
+struct collection_reader *collection_reader_new(struct engine *engine,
+                                                group_id group,
+                                                uint8_t tag,
+                                                struct bytes contents,
+                                                const struct sort_limits *limits);
+void collection_reader_free(struct collection_reader *reader);
+/* It has the first error, also of collection_reader_prepare. */
+struct collection *collection_reader_collection(struct collection_reader *reader);
+
+/* What a call of collection_reader_prepare has read, in bytes. */
+struct sort_step {
+    size_t size;
+    size_t spool_size; /* The part of `size` that came from the spool. */
+};
+
+/* Call it before each entry, with ranks that never fall. It invalidates entries that were lent.
+ * False: it has done one step of sorting, and must be called again. */
+bool collection_reader_prepare(struct collection_reader *reader,
+                               uint64_t rank,
+                               struct sort_step *out_step);
+
+#endif
