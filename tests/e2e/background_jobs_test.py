@@ -192,7 +192,9 @@ def reshard(shard):
     shard.node.tool("reshard", "k", "--shards", 2)
 
 
-JOBS = {"raft": (backup, row_backup, refill, checksum, reshard),
+# NEEDSWORK: the first job may also read overwritten pages that no compaction has dropped yet, up to
+# 0.8 times the data. Together with its spool, a backup of records could then exceed the limit.
+JOBS = {"raft": (row_backup, backup, refill, checksum, reshard),
         "leaderless": (backup, refill, scrub, reshard)}
 RATES = {refill: RATE, checksum: RATE / 16, scrub: RATE / 4}
 # These run on both replicas. Each one also answers the scrub of the other.
