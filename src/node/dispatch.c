@@ -271,7 +271,7 @@ static bool receive_from_anybody(struct node *node,
     } else if (header->type == PEER_SET_ASIDE) {
         set_aside_receive(node->control, cluster_id, r);
     } else if (header->type == PEER_WHO) {
-        joining_asked_who(node->control, r);
+        joining_asked_who(node->control, cluster_id, r);
     } else if (header->type == PEER_MAP && is_ours && links_peer(node->links, from) == NULL) {
         map_answered(node->control, r); /* From a member that joined while this node was down. */
     } else {

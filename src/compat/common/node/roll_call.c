@@ -132,20 +132,22 @@ static void answer(struct control *control, node_id to, const struct probe *prob
 
 /* The probe stands for a notice to a node with a list, and for a WHO to one that waits to be
  * invited. The sender may be the only survivor, and in no list. Where anybody who asks may join, it
- * is no invitation: the sender's map may be older than the removal of this node. */
+ * is no invitation: the sender's map may be older than the removal of this node. Nor is the
+ * probe of a node that was removed before this one. */
 static void learn_of_cluster(struct control *control,
                              uint64_t cluster_id,
                              const struct probe *probe)
 {
     if (membership_has_list(control)) {
         boot_driver_claimed(control, &(struct known_cluster){cluster_id, probe->sender});
-    } else if (control->ctx->options.invited_only) {
+    } else if (control->ctx->options.invited_only &&
+               !joining_is_former_member(control, probe->member_nonce, &probe->sender)) {
         uint8_t body[WHO_SIZE_MAX];
         struct writer w = writer_of(body, sizeof body);
         join_who_write(&w, &probe->sender);
         Q_CHECK(!w.failed);
         struct reader r = reader_of(bytes_of(body, writer_size(&w)));
-        joining_asked_who(control, &r);
+        joining_asked_who(control, cluster_id, &r);
     }
 }
 

@@ -9,6 +9,7 @@
 #include "node/context/context.h"
 #include "node/control/membership/about.h"
 #include "node/control/membership/invite.h"
+#include "node/control/membership/joining.h"
 #include "node/control/membership/policy.h"
 #include "node/control/membership/private.h"
 #include "node/control/state.h"
@@ -537,6 +538,10 @@ void hosting_receive(struct control *control,
 {
     struct join_wish asked;
     join_wish_read(r, &asked);
+    if (!r->failed && !control->ctx->booted && asked.is_member &&
+        header->cluster_version >= CLUSTER_VERSION_5) {
+        joining_refer(control, cluster_id, &asked.node.peer);
+    }
     /* Whoever wants to be let in belongs to no cluster yet, and has no number. */
     const bool is_in_place = asked.is_member ? cluster_id == node_cluster_id(control->ctx)
                                              : cluster_id == 0 && from == NODE_NONE;

@@ -22,6 +22,8 @@
 
 /* So many addresses of the options are tried at a time; nonmembers are few. */
 #define LISTED_KNOCKS_MAX 4
+/* Limits the traffic if the stored removals of several nodes name each other. */
+#define REFER_EVERY_MS 200
 
 /* ---- who asks ---- */
 
@@ -228,19 +230,60 @@ void joining_answered(struct control *control, struct reader *r)
     joining->answered_at_ms = control->ctx->now_ms;
 }
 
-void joining_asked_who(struct control *control, struct reader *r)
+void joining_refer(struct control *control,
+                   uint64_t cluster_id,
+                   const struct cluster_address *asker)
+{
+    struct joining *joining = &control->membership->joining;
+    const struct removal *removal = control->removal;
+    if (removal == NULL || removal->cluster_id != cluster_id || removal->member_count == 0 ||
+        control->ctx->now_ms < joining->refer_at_ms) {
+        return;
+    }
+    joining->refer_at_ms = control->ctx->now_ms + REFER_EVERY_MS;
+    uint8_t body[WHO_SIZE_MAX];
+    struct writer w = writer_of(body, sizeof body);
+    join_who_write(&w, &removal->members[joining->next_referral++ % removal->member_count]);
+    Q_CHECK(!w.failed);
+    nonmembers_tell(control->links, asker, PEER_WHO, bytes_of(body, writer_size(&w)));
+}
+
+bool joining_is_former_member(const struct control *control,
+                              uint64_t nonce,
+                              const struct cluster_address *sender)
+{
+    const struct removal *removal = control->removal;
+    if (removal == NULL || removal->nonce != nonce || removal->member_count == 0 ||
+        removal->member_count == REMOVAL_MEMBERS_MAX) {
+        return false; /* An empty or a full list may omit members. */
+    }
+    for (size_t i = 0; i < removal->member_count; i++) {
+        if (cluster_address_compare(&removal->members[i], sender) == 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
+void joining_asked_who(struct control *control, uint64_t cluster_id, struct reader *r)
 {
     struct joining *joining = &control->membership->joining;
     struct cluster_address member;
     struct cluster_address alias;
     join_who_read_with_alias(r, &member, &alias);
-    if (!r->failed && control->ctx->booted && alias.text[0] != '\0' &&
-        peers_id_at(control->links, &member) != NODE_NONE) {
-        tell_wish(control, &member, &alias); /* It is a member already. */
+    if (r->failed || strcmp(member.text, control->ctx->options.self) == 0) {
+        return;
     }
-    if (r->failed || !joining->is_wanted ||
-        !(control->ctx->options.await_invite || joining->has_lost_disk) ||
-        strcmp(member.text, control->ctx->options.self) == 0) {
+    if (control->ctx->booted) {
+        const bool is_peer = peers_id_at(control->links, &member) != NODE_NONE;
+        if (is_peer && alias.text[0] != '\0') {
+            tell_wish(control, &member, &alias); /* It is a member already. */
+        } else if (!is_peer && (cluster_id == 0 || cluster_id == node_cluster_id(control->ctx))) {
+            tell_wish(control, &member, NULL); /* If this node was removed, that member says so. */
+        }
+    }
+    if (cluster_id == 0 || !joining->is_wanted ||
+        !(control->ctx->options.await_invite || joining->has_lost_disk)) {
         return;
     }
     joining->contacts.addresses[0] = member; /* Whoever asked last: an operator tries again. */

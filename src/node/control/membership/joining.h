@@ -7,7 +7,7 @@
  *
  * A member sends the same message when the map has the wrong address or zone for it. It also sends
  * it to connected peers that have been silent for JOIN_SILENCE_MS: if it was removed while it was
- * away, they say so, and it stops.
+ * away, they say so, and it stops. A peer that has been removed too refers it to a later member.
  *
  * A node that has moved also tells the addresses of its options, where the others may be now.
  * Whoever hears it dials it at once (peers_redirect), so that a majority can change the map.
@@ -39,7 +39,18 @@ void joining_stop(struct control *control);
 /* A message that is about joining, from whomever. */
 void joining_invited(struct control *control, uint64_t cluster_id, struct reader *r);
 void joining_answered(struct control *control, struct reader *r);
-void joining_asked_who(struct control *control, struct reader *r);
+/* `cluster_id` is the sender's. With 0, the message is a referral and not an invitation. */
+void joining_asked_who(struct control *control, uint64_t cluster_id, struct reader *r);
+/* A node at `asker` takes this one for a member of `cluster_id`. If this node was removed from that
+ * cluster, it names one member of its stored removal in a PEER_WHO. */
+void joining_refer(struct control *control,
+                   uint64_t cluster_id,
+                   const struct cluster_address *asker);
+/* True if the stored removal shows that `sender` was not a member when the directory with `nonce`
+ * was removed. */
+bool joining_is_former_member(const struct control *control,
+                              uint64_t nonce,
+                              const struct cluster_address *sender);
 /* What it waits for, terminated; empty when it is not joining. */
 void joining_text(const struct control *control, char *out, size_t size);
 /* A cluster has formed that does not know this directory, and has not let it in so far. */

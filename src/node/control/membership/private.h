@@ -17,6 +17,8 @@ struct joining {
     bool has_lost_disk;      /* The cluster has a member at this address, with another directory. */
     uint64_t answered_at_ms; /* 0 = never. */
     struct join_answer answer;
+    uint64_t refer_at_ms; /* The earliest time of the next referral (joining_refer). */
+    size_t next_referral; /* Index into the members of the stored removal. */
 
     node_id knocked;    /* The peer that was asked last whether it knows this node. */
     size_t next_listed; /* Likewise, among the addresses of its options. */

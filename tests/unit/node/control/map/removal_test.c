@@ -5,6 +5,8 @@
 #include "harness/rescue_world.h"
 #include "node/control/map/removal.h"
 #include "node/control/map/root.h"
+#include "node/control/membership/invite.h"
+#include "node/control/membership/joining.h"
 #include "node/control/membership/set_aside.h"
 
 #include <stdio.h>
@@ -137,6 +139,127 @@ TEST(a_node_removed_while_cut_off_rejoins_through_unlisted_members)
     loose_close();
 }
 
+/* Nodes 1 and 2 found the cluster, and node 3 replaces both. */
+enum { LAST_KNOWN = 1, UNINFORMED = 2, SUCCESSOR = 3 };
+
+static void tweak_partitioned(const struct world_place *place, struct node_options *options)
+{
+    options->starts_over = true;
+    options->resume_alone = true;
+    options->dead_after_ms = 1000;
+    options->joins_formed = true;
+    options->invited_only = true;
+    options->rebuilds_map = true;
+    if (place->id == SUCCESSOR) {
+        options->await_invite = true;
+        options->address_count = 0;
+    }
+}
+
+static void note_done(struct node_invitation *invitation)
+{
+    *(bool *)invitation->owner = true;
+}
+
+/* Invites the node at `place`, and restarts it empty if it learns of its removal meanwhile. */
+static void add(node_id member, node_id place)
+{
+    static struct node_invitation invitation;
+    static bool is_done;
+    is_done = false;
+    invitation = (struct node_invitation){.done = note_done, .owner = &is_done};
+    node_invite(loose_node(member)->control, &invitation, loose_node(place)->ctx->options.self);
+    for (int i = 0; i < PATIENCE_MS && !(is_done && loose_node(place)->ctx->booted); i++) {
+        root_step(&world);
+        if (loose_node(place)->ctx->failure != Q_OK) {
+            leaver = place;
+            wait_for_removal();
+            restart_empty();
+        }
+    }
+    REQUIRE(is_done && invitation.result == Q_OK);
+    REQUIRE(loose_node(place)->ctx->booted && loose_node(place)->ctx->self == invitation.id);
+    root_run_for(&world, 2000);
+}
+
+static enum world_verdict hide_removal(struct world *in, const struct world_message *message)
+{
+    const bool has_left = cluster_map_node(root_map(in), UNINFORMED) == NULL;
+    return message->to == UNINFORMED && has_left ? WORLD_DROP : WORLD_PASS;
+}
+
+/* Leaves UNINFORMED cut off, with a map in which it is being removed and LAST_KNOWN is the only
+ * other member. LAST_KNOWN is removed too, and idle. */
+static void replace_all_known_members(void)
+{
+    world_prepare(&world, 3);
+    world.listed = 2;
+    world.dials = true;
+    world.tweak = tweak_partitioned;
+    world.options.shard_count = 1;
+    world.options.replication = 1;
+    root_open(&world);
+    root_run_for(&world, 2000);
+    world.places[LAST_KNOWN].may_fail = world.places[UNINFORMED].may_fail = true;
+    world.judge = hide_removal;
+    leaver = UNINFORMED;
+    other = LAST_KNOWN;
+    ask_for_removal();
+    for (int i = 0; i < PATIENCE_MS && cluster_map_node(root_map(&world), leaver) != NULL; i++) {
+        root_step(&world);
+    }
+    REQUIRE(cluster_map_node(root_map(&world), leaver) == NULL);
+    loose_cut_off(UNINFORMED, true);
+    world.judge = NULL;
+    add(LAST_KNOWN, SUCCESSOR);
+    leaver = LAST_KNOWN;
+    other = SUCCESSOR;
+    ask_for_removal();
+    wait_for_removal();
+    restart_empty();
+    root_run_for(&world, 2000);
+    const struct node_context *ctx = loose_node(UNINFORMED)->ctx;
+    REQUIRE(ctx->failure == Q_OK && ctx->has_seen_removal);
+}
+
+TEST(a_removed_node_refers_one_that_missed_its_removal_to_later_members)
+{
+    replace_all_known_members();
+    loose_cut_off(UNINFORMED, false);
+    node_peer_changed(loose_node(UNINFORMED), LAST_KNOWN, true);
+    leaver = UNINFORMED;
+    wait_for_removal();
+    restart_empty();
+    char state[512];
+    joining_text(loose_node(LAST_KNOWN)->control, state, sizeof state);
+    EXPECT(strstr(state, "waiting to be invited") != NULL);
+    add(SUCCESSOR, LAST_KNOWN);
+    add(SUCCESSOR, UNINFORMED);
+    loose_close();
+}
+
+TEST(a_node_that_missed_its_removal_can_be_added_when_all_it_knows_are_down)
+{
+    replace_all_known_members();
+    world_crash(&world, LAST_KNOWN, 0);
+    loose_cut_off(UNINFORMED, false);
+    add(SUCCESSOR, UNINFORMED);
+    loose_close();
+}
+
+TEST(an_idle_node_can_be_added_while_a_former_member_probes_it)
+{
+    replace_all_known_members();
+    world_cut(&world, UNINFORMED, LAST_KNOWN, false);
+    node_peer_changed(loose_node(UNINFORMED), LAST_KNOWN, true);
+    root_run_for(&world, 1000);
+    REQUIRE(loose_node(UNINFORMED)->ctx->failure == Q_OK);
+    add(SUCCESSOR, LAST_KNOWN);
+    leaver = UNINFORMED;
+    wait_for_removal();
+    loose_close();
+}
+
 TEST(a_map_that_drops_only_its_replica_deletes_nothing)
 {
     begin();
@@ -241,6 +364,9 @@ TEST_MAIN(CASE(a_member_is_copied_before_it_drops_a_replica_that_has_not_drained
           CASE(a_node_that_has_handed_over_keeps_nothing_and_awaits_an_invitation),
           CASE(a_node_removed_while_cut_off_keeps_its_writes),
           CASE(a_node_removed_while_cut_off_rejoins_through_unlisted_members),
+          CASE(a_removed_node_refers_one_that_missed_its_removal_to_later_members),
+          CASE(a_node_that_missed_its_removal_can_be_added_when_all_it_knows_are_down),
+          CASE(an_idle_node_can_be_added_while_a_former_member_probes_it),
           CASE(a_map_that_drops_only_its_replica_deletes_nothing),
           CASE(members_report_the_data_of_an_idle_node_until_it_is_deleted),
           CASE(random_notices_are_read_back_and_truncated_ones_refused))
