@@ -8,6 +8,7 @@
 #include "node/control/health/replica_health.h"
 #include "node/control/lifecycle/replica_drop.h"
 #include "node/control/map/map_exchange.h"
+#include "node/control/map/removal.h"
 #include "node/control/membership/about.h"
 #include "node/control/membership/claims.h"
 #include "node/control/membership/epoch_fence.h"
@@ -274,6 +275,8 @@ static bool receive_from_anybody(struct node *node,
         joining_asked_who(node->control, cluster_id, r);
     } else if (header->type == PEER_MAP && is_ours && links_peer(node->links, from) == NULL) {
         map_answered(node->control, r); /* From a member that joined while this node was down. */
+    } else if (header->type == PEER_MAP && !node->ctx->booted) {
+        removal_receive_map(node->ctx, read_bytes(r, reader_left(r)));
     } else {
         return false;
     }

@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "core/cluster/planner/last_replica.h"
+#include "db/map_buf.h"
 #include "node/context/context.h"
 #include "node/context/whole_file.h"
 #include "node/control/map/private.h"
@@ -24,11 +25,10 @@ static void explain(const struct node_context *ctx, bool keeps_data, char *out, 
                               : "may be deleted unless it has data set aside in removed-*");
 }
 
-static int store(struct node_context *ctx, bool keeps_data)
+static int store(struct node_context *ctx, const struct cluster_map *map, bool keeps_data)
 {
-    const struct cluster_map *map = ctx->view.map;
     struct removal removal = {
-        .cluster_id = ctx->identity.cluster_id,
+        .cluster_id = map->cluster_id,
         .nonce = ctx->identity.nonce,
         .keeps_data = keeps_data,
         /* A node that took part in its removal must not undo it by joining again. */
@@ -112,7 +112,7 @@ static bool loses_data(const struct control *control, const struct cluster_node 
 static void stop_for_good(struct node_context *ctx, bool keeps_data)
 {
     char text[512] = "storing the file " REMOVAL_PATH " failed";
-    const int err = store(ctx, keeps_data);
+    const int err = store(ctx, ctx->view.map, keeps_data);
     if (err == Q_OK) {
         explain(ctx, keeps_data, text, sizeof text);
     }
@@ -152,7 +152,7 @@ int removal_start(struct control *control, char *error, size_t error_size)
                        err_text(err));
         return err;
     }
-    if (removal.nonce == ctx->identity.nonce && removal.cluster_id == ctx->identity.cluster_id) {
+    if (removal_names(&removal, &ctx->identity)) {
         explain(ctx, removal.keeps_data, error, error_size);
         return Q_EGONE;
     }
@@ -195,7 +195,33 @@ bool removal_follow_map(struct control *control)
 
 int removal_note_expelled(struct node_context *ctx)
 {
-    return ctx->options.starts_over ? store(ctx, true) : Q_OK;
+    return ctx->options.starts_over ? store(ctx, ctx->view.map, true) : Q_OK;
+}
+
+bool removal_is_in_map(const struct cluster_map *map, uint64_t nonce)
+{
+    for (size_t i = 0; i < map->gone_count; i++) {
+        if (map->gone[i].kind == CLUSTER_GONE_NODE && map->gone[i].nonce == nonce) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void removal_receive_map(struct node_context *ctx, struct bytes encoded)
+{
+    if (!ctx->options.starts_over || ctx->identity.cluster_id != 0) {
+        return;
+    }
+    struct cluster_map *map = map_new();
+    if (map_merge(map, encoded) == Q_OK && map->cluster_version >= CLUSTER_VERSION_5 &&
+        removal_is_in_map(map, ctx->identity.nonce)) {
+        const int err = store(ctx, map, false);
+        node_fail(ctx, err == Q_OK ? Q_EGONE : err, "%s",
+                  err == Q_OK ? "this node has left the cluster before its invitation arrived"
+                              : "storing the file " REMOVAL_PATH " failed");
+    }
+    heap_free(map);
 }
 
 void removal_end(struct control *control)

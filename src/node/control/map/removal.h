@@ -16,6 +16,7 @@
 
 #include "core/cluster/genesis.h"
 #include "core/cluster/map.h"
+#include "node/context/identity.h"
 #include "node/parts.h"
 #include "store/file.h"
 
@@ -40,6 +41,8 @@ bool removal_decode(struct bytes body, struct removal *out_removal);
 int removal_load(struct files *files, struct removal *out_removal);
 /* Durable when it returns Q_OK. Q_EIO, Q_ENOSPC. */
 int removal_store(struct files *files, const struct removal *removal);
+/* An identity has no cluster id if its node was removed before its invitation arrived. */
+bool removal_names(const struct removal *removal, const struct identity *identity);
 /* True if the directory has the file, and still holds the node that it names. */
 bool removal_is_pending(struct files *files, struct removal *out_removal);
 
@@ -63,6 +66,11 @@ bool removal_follow_map(struct control *control);
 /* The node is out of its cluster, and has handed nothing over. Does nothing without starts_over.
  * Q_OK, Q_EIO, Q_ENOSPC. */
 int removal_note_expelled(struct node_context *ctx);
+/* True if the map lists the directory with that nonce as a node that has left. */
+bool removal_is_in_map(const struct cluster_map *map, uint64_t nonce);
+/* A whole map has reached a node that has no cluster. If that map has admitted and removed the
+ * node, its nonce can never join, so it stores its removal. Does nothing without starts_over. */
+void removal_receive_map(struct node_context *ctx, struct bytes encoded);
 /* The emptied node is a member again. */
 void removal_end(struct control *control);
 /* By its options, or because of a stored removal. */

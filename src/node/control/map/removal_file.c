@@ -95,11 +95,17 @@ int removal_store(struct files *files, const struct removal *removal)
     return whole_file_store(&kind, files, bytes_of(body, writer_size(&w)));
 }
 
+bool removal_names(const struct removal *removal, const struct identity *identity)
+{
+    return removal->nonce == identity->nonce &&
+           (removal->cluster_id == identity->cluster_id || identity->cluster_id == 0);
+}
+
 bool removal_is_pending(struct files *files, struct removal *out_removal)
 {
     struct identity identity;
     return removal_load(files, out_removal) == Q_OK && identity_load(files, &identity) == Q_OK &&
-           identity.nonce == out_removal->nonce && identity.cluster_id == out_removal->cluster_id;
+           removal_names(out_removal, &identity);
 }
 
 int removal_store_next_map(struct files *files, const struct cluster_map *map)

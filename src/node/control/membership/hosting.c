@@ -7,6 +7,7 @@
 #include "core/cluster/epoch.h"
 #include "db/map_buf.h"
 #include "node/context/context.h"
+#include "node/control/map/removal.h"
 #include "node/control/membership/about.h"
 #include "node/control/membership/invite.h"
 #include "node/control/membership/joining.h"
@@ -530,6 +531,14 @@ static bool has_left(const struct cluster_map *map, node_id from, const struct p
            cluster_epoch_of(header->map_version) < cluster_epoch_of(map->version);
 }
 
+/* The sender was admitted and removed before its invitation arrived. The map tells it so, and it
+ * restarts with a new nonce. Nodes of other clusters get a refusal that an operator acts on. */
+static bool must_start_over(const struct node_context *ctx, const struct join_wish *asked)
+{
+    return ctx->options.starts_over && node_has_version(ctx, CLUSTER_VERSION_5) &&
+           removal_is_in_map(ctx->view.map, asked->node.nonce);
+}
+
 void hosting_receive(struct control *control,
                      node_id from,
                      uint64_t cluster_id,
@@ -564,6 +573,8 @@ void hosting_receive(struct control *control,
         move(control, member, &asked);
     } else if (member != NULL && !asked.is_member) {
         invite(control, member);
+    } else if (member == NULL && !asked.is_member && must_start_over(control->ctx, &asked)) {
+        bid_farewell(control, &asked);
     } else if (member == NULL && !asked.is_member) {
         let_in(control, &asked);
     } else if (member == NULL && has_left(map, from, header)) {

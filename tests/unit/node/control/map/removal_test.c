@@ -188,9 +188,16 @@ static enum world_verdict hide_removal(struct world *in, const struct world_mess
     return message->to == UNINFORMED && has_left ? WORLD_DROP : WORLD_PASS;
 }
 
-/* Leaves UNINFORMED cut off, with a map in which it is being removed and LAST_KNOWN is the only
- * other member. LAST_KNOWN is removed too, and idle. */
-static void replace_all_known_members(void)
+static void remove_leaver(void)
+{
+    ask_for_removal();
+    for (int i = 0; i < PATIENCE_MS && cluster_map_node(root_map(&world), leaver) != NULL; i++) {
+        root_step(&world);
+    }
+    REQUIRE(cluster_map_node(root_map(&world), leaver) == NULL);
+}
+
+static void begin_partitioned(void)
 {
     world_prepare(&world, 3);
     world.listed = 2;
@@ -200,15 +207,18 @@ static void replace_all_known_members(void)
     world.options.replication = 1;
     root_open(&world);
     root_run_for(&world, 2000);
+}
+
+/* Leaves UNINFORMED cut off, with a map in which it is being removed and LAST_KNOWN is the only
+ * other member. LAST_KNOWN is removed too, and idle. */
+static void replace_all_known_members(void)
+{
+    begin_partitioned();
     world.places[LAST_KNOWN].may_fail = world.places[UNINFORMED].may_fail = true;
     world.judge = hide_removal;
     leaver = UNINFORMED;
     other = LAST_KNOWN;
-    ask_for_removal();
-    for (int i = 0; i < PATIENCE_MS && cluster_map_node(root_map(&world), leaver) != NULL; i++) {
-        root_step(&world);
-    }
-    REQUIRE(cluster_map_node(root_map(&world), leaver) == NULL);
+    remove_leaver();
     loose_cut_off(UNINFORMED, true);
     world.judge = NULL;
     add(LAST_KNOWN, SUCCESSOR);
@@ -244,6 +254,7 @@ TEST(a_node_that_missed_its_removal_can_be_added_when_all_it_knows_are_down)
     world_crash(&world, LAST_KNOWN, 0);
     loose_cut_off(UNINFORMED, false);
     add(SUCCESSOR, UNINFORMED);
+    EXPECT(loose_node(UNINFORMED)->ctx->self > SUCCESSOR);
     loose_close();
 }
 
@@ -255,8 +266,38 @@ TEST(an_idle_node_can_be_added_while_a_former_member_probes_it)
     root_run_for(&world, 1000);
     REQUIRE(loose_node(UNINFORMED)->ctx->failure == Q_OK);
     add(SUCCESSOR, LAST_KNOWN);
+    EXPECT(loose_node(LAST_KNOWN)->ctx->self > SUCCESSOR);
     leaver = UNINFORMED;
     wait_for_removal();
+    loose_close();
+}
+
+static enum world_verdict hide_admission(struct world *in, const struct world_message *message)
+{
+    (void)in;
+    const bool is_heard = message->to != SUCCESSOR || world_message_type(message) == PEER_WHO;
+    return is_heard ? WORLD_PASS : WORLD_DROP;
+}
+
+TEST(a_node_removed_before_its_invitation_arrived_starts_over)
+{
+    begin_partitioned();
+    leaver = SUCCESSOR;
+    other = LAST_KNOWN;
+    world.places[leaver].may_fail = true;
+    world.judge = hide_admission;
+    bool is_done = false;
+    struct node_invitation invitation = {.done = note_done, .owner = &is_done};
+    node_invite(loose_node(other)->control, &invitation, loose_node(leaver)->ctx->options.self);
+    root_run_for(&world, 2000);
+    node_invite_cancel(&invitation);
+    REQUIRE(is_done && invitation.id == leaver && !loose_node(leaver)->ctx->booted);
+    remove_leaver();
+    world.judge = NULL;
+    wait_for_removal();
+    EXPECT(!removal.keeps_data && removal.cluster_id == root_map(&world)->cluster_id);
+    restart_empty();
+    add(other, SUCCESSOR);
     loose_close();
 }
 
@@ -367,6 +408,7 @@ TEST_MAIN(CASE(a_member_is_copied_before_it_drops_a_replica_that_has_not_drained
           CASE(a_removed_node_refers_one_that_missed_its_removal_to_later_members),
           CASE(a_node_that_missed_its_removal_can_be_added_when_all_it_knows_are_down),
           CASE(an_idle_node_can_be_added_while_a_former_member_probes_it),
+          CASE(a_node_removed_before_its_invitation_arrived_starts_over),
           CASE(a_map_that_drops_only_its_replica_deletes_nothing),
           CASE(members_report_the_data_of_an_idle_node_until_it_is_deleted),
           CASE(random_notices_are_read_back_and_truncated_ones_refused))
