@@ -478,6 +478,11 @@ static void knock(struct control *control)
     uint8_t body[JOIN_SIZE_MAX];
     buf_append(out, bytes_of(body, write_wish(&wish, body)));
     links_send_end(control->links, to);
+    const struct peer *peer = links_peer(control->links, to);
+    if (control->ctx->options.starts_over && is_silent(control->ctx, peer)) {
+        /* The peer may have rejoined under a new number, and then drops frames for its old one. */
+        tell_wish(control, &peer->address, NULL);
+    }
 }
 
 /* ---- time ---- */
