@@ -18,21 +18,24 @@
 
 /* A node counts as serving clients for this long after a request. */
 #define CLIENTS_MS 250
+/* The share of the event loop for incoming pages meanwhile. */
+#define INTAKE_CPU_PERCENT 33
 /* The smallest steps of a reshard are at least the first time apart, and at most the second. A low
  * pace lengthens the second, as if a step took the third. Larger steps take longer in proportion.
- */
+ * The second leaves time for the flushes and compactions that the steps cause. */
 #define STEP_GAP_MS_MIN 2
-#define STEP_GAP_MS_MAX 10
+#define STEP_GAP_MS_MAX 20
 #define STEP_CPU_MS     2
 /* A step after a longer time is not late, but the first of a reshard. */
 #define LATE_MS_MAX 2000
 /* Clients alone can keep compactions behind, so rest and work alternate while that lasts. */
 #define BEHIND_REST_MS 10000
 #define BEHIND_WORK_MS 2000
+#define BEHIND_LOOK_MS 40
 
 struct reshard_account {
     uint64_t rests_until_ms;
-    uint64_t thawed_until_ms; /* The end of the rest after a freeze. */
+    uint64_t thawed_until_ms; /* The end of a rest after a freeze, or for compactions. */
     uint64_t cpu_free_at_us;
     uint64_t charged_cpu_ms; /* The value of reshard_cpu_ms that this includes. */
     uint64_t slices_cpu_us;
@@ -50,6 +53,7 @@ struct pacer {
     uint64_t busy_until_ms;
     uint64_t cpu_free_at_us;
     uint64_t disk_free_at_us;
+    uint64_t intake_free_at_us;
     struct reshard_account reshard;
 };
 
@@ -195,6 +199,28 @@ unsigned pacer_refill_urgency(const struct pacer *pacer, uint64_t logged_at_star
     return logged > pacer->ctx->options.log_keep_bytes ? PACE_URGENCY_MAX : 0;
 }
 
+uint64_t pacer_begin_intake(const struct pacer *pacer)
+{
+    const struct env *env = pacer->ctx->env;
+    return env->cpu_ms != NULL ? env->cpu_ms(env->context) : 0;
+}
+
+/* Without a CPU clock, each part counts as a millisecond. */
+void pacer_charge_intake(struct pacer *pacer, uint64_t began)
+{
+    const struct env *env = pacer->ctx->env;
+    const uint64_t worked_ms = env->cpu_ms != NULL ? env->cpu_ms(env->context) - began : 1;
+    if (has_clients(pacer)) {
+        use_share(&pacer->intake_free_at_us, pacer->ctx->now_ms * 1000, worked_ms * 1000,
+                  INTAKE_CPU_PERCENT);
+    }
+}
+
+uint64_t pacer_intake_due_ms(const struct pacer *pacer)
+{
+    return has_clients(pacer) ? pacer->intake_free_at_us / 1000 : 0;
+}
+
 void pacer_note_served(struct pacer *pacer, uint64_t served_total)
 {
     if (served_total != pacer->reshard.served_total) {
@@ -275,4 +301,13 @@ bool pacer_awaits_compactions(struct pacer *pacer, bool are_behind)
         log_event(LOG_INFO, "reshard_awaits_compactions", "wait_max_ms=%d", BEHIND_REST_MS);
     }
     return are_behind && now_ms + BEHIND_WORK_MS < pacer->reshard.cycle_ends_ms;
+}
+
+void pacer_rest_for_compactions(struct pacer *pacer, bool are_behind)
+{
+    if (pacer_awaits_compactions(pacer, are_behind && has_clients(pacer) &&
+                                            reshard_percent(pacer) < 100)) {
+        pacer->reshard.thawed_until_ms =
+            max_u64(pacer->reshard.thawed_until_ms, pacer->ctx->now_ms + BEHIND_LOOK_MS);
+    }
 }

@@ -68,6 +68,14 @@ void pacer_charge(struct pacer *pacer, struct pace *pace, struct slice_cost cost
  * slow refill makes every replica keep a long log. */
 unsigned pacer_refill_urgency(const struct pacer *pacer, uint64_t logged_at_start);
 
+/* ---- the receiver of a state transfer, which applies its pages in the event loop ---- */
+
+/* Call before applying a part of a page, and pass the result to pacer_charge_intake afterwards. */
+uint64_t pacer_begin_intake(const struct pacer *pacer);
+void pacer_charge_intake(struct pacer *pacer, uint64_t began);
+/* When the node may ask for more pages; possibly in the past. It rests only if it has clients. */
+uint64_t pacer_intake_due_ms(const struct pacer *pacer);
+
 /* ---- reshards, whose cost is mostly in logging and applying what they have read ---- */
 
 /* A step of a reshard handles at most so many keys, halved up to that many times. */
@@ -92,5 +100,7 @@ uint64_t pacer_reshard_due_ms(const struct pacer *pacer);
 void pacer_note_freeze(struct pacer *pacer, uint64_t frozen_ms);
 /* Whether a reshard should wait for compactions, given whether they are behind. */
 bool pacer_awaits_compactions(struct pacer *pacer, bool are_behind);
+/* Turns that wait into a short rest, if the node has clients. Call it before each step. */
+void pacer_rest_for_compactions(struct pacer *pacer, bool are_behind);
 
 #endif

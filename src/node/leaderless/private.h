@@ -63,7 +63,8 @@ struct leaderless_shards {
     uint64_t spares_served_ms; /* When they last were. */
     uint64_t beat_at_ms;
     uint64_t apply_at_ms; /* When to try a stalled engine again; UINT64_MAX = it is not stalled. */
-    uint64_t fill_at_ms;  /* A successor here can go on. */
+    bool applies_pages;   /* The next turn applies more of a state transfer. */
+    uint64_t fill_at_ms;  /* A successor or a state transfer here can go on. */
     size_t own_pages;     /* Read for successors here, in this turn. */
     size_t stretch_max;   /* See leaderless_set_stretch_max; 0 = not set. */
     size_t page_keys_max; /* See page_set_keys_max; 0 = not set. */

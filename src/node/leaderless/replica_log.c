@@ -3,10 +3,12 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "base/mark.h"
+#include "base/min_max.h"
 #include "base/os/heap.h"
 #include "core/leaderless/write_round.h"
 #include "db/machine/prefetch.h"
 #include "db/machine/versions.h"
+#include "node/background/pacer.h"
 #include "node/context/context.h"
 #include "node/context/log_memory.h"
 #include "node/leaderless/clock_driver.h"
@@ -18,6 +20,7 @@
 #include "node/leaderless/repair/transfer.h"
 #include "node/leaderless/rounds/rounds.h"
 #include "node/raft/disk_space.h"
+#include "node/router/requests.h"
 
 #define RING_FIRST     16
 #define STATE_FORMAT   0x83 /* Group states (replica.c) begin with small numbers. */
@@ -34,8 +37,11 @@
 #define STATE_HAS_RESUME 8
 /* The flag for leaderless_state.skips_stranded_scan. */
 #define STATE_STRANDED_IN_LOG 16
-/* The unsynced bytes of a replica at which it stops asking for pages. */
+/* The unsynced or unapplied bytes of a replica at which it stops asking for pages. */
 #define BACKLOG_SIZE_MAX ((uint64_t)4 << 20)
+/* The part of a state transfer that is applied at a time, while all other work waits. */
+#define PART_VERSIONS_MAX 64
+#define PART_SIZE_MAX     ((size_t)128 * 1024)
 /* A log may grow to this multiple of its usual size for the receiver of a state transfer. */
 #define TRANSFER_KEEPS 3
 
@@ -430,8 +436,13 @@ bool leaderless_replica_is_backlogged(const struct leaderless_replica *replica)
         replica->bytes > keep_share(replica, ctx->options.log_keep_bytes)) {
         return true;
     }
-    return replica->first <= replica->last && leaderless_entry_at(replica, replica->last)->ticket >
-                                                  wal_durable(ctx->wal) + BACKLOG_SIZE_MAX;
+    const raft_index next = replica->machine.meta.applied_index + 1;
+    if (next > replica->last) {
+        return false;
+    }
+    const wal_ticket done =
+        min_u64(leaderless_entry_at(replica, next)->ticket, wal_durable(ctx->wal));
+    return leaderless_entry_at(replica, replica->last)->ticket > done + BACKLOG_SIZE_MAX;
 }
 
 /* Each entry reads its key's version first: the cache misses of the next few overlap. */
@@ -450,15 +461,15 @@ static void prefetch_entries(const struct leaderless_replica *replica,
     machine_prefetch(&replica->machine, keys, count);
 }
 
-/* Applies what is durable, up to a limit, as one batch. */
-static int apply_batch(struct leaderless_replica *replica, raft_index *out_last)
+/* Applies what is durable, up to `limit` and APPLY_BYTES_MAX, as one batch. */
+static int apply_batch(struct leaderless_replica *replica, raft_index limit, raft_index *out_last)
 {
     size_t bytes = 0;
     const raft_index first = replica->machine.meta.applied_index + 1;
     raft_index next = first;
     struct placed_key keys[PREFETCH_REQUESTS_MAX] = {0};
     machine_borrow(&replica->machine, &replica->ctx->machine_scratch);
-    while (is_durable(replica, next) && bytes < APPLY_BYTES_MAX) {
+    while (next <= limit && is_durable(replica, next) && bytes < APPLY_BYTES_MAX) {
         if ((next - first) % PREFETCH_REQUESTS_MAX == 0) {
             prefetch_entries(replica, next, keys);
         }
@@ -523,11 +534,28 @@ static bool awaits_flush(struct leaderless_replica *replica)
            replica->first <= replica->machine.meta.applied_index;
 }
 
-static void apply_durable(struct leaderless_replica *replica)
+/* The last entry of the next part of a state transfer. Writes from streams do not count. */
+static raft_index end_of_part(const struct leaderless_replica *replica)
+{
+    raft_index last = replica->machine.meta.applied_index;
+    size_t count = 0;
+    size_t size = 0;
+    while (count < PART_VERSIONS_MAX && size < PART_SIZE_MAX && is_durable(replica, last + 1)) {
+        const struct leaderless_entry *entry = leaderless_entry_at(replica, ++last);
+        if (entry->kind == LEADERLESS_ENTRY_REPAIR) {
+            count++;
+            size += entry->payload->size;
+        }
+    }
+    return last;
+}
+
+static void apply_up_to(struct leaderless_replica *replica, raft_index limit)
 {
     struct node_context *ctx = replica->ctx;
     const bool is_paused = awaits_flush(replica);
-    while (ctx->failure == Q_OK && is_durable(replica, replica->machine.meta.applied_index + 1)) {
+    while (ctx->failure == Q_OK && replica->machine.meta.applied_index < limit &&
+           is_durable(replica, replica->machine.meta.applied_index + 1)) {
         if (is_paused || disk_is_stalled(replica->shards->groups)) {
             /* A write to a stalled engine would hold up the event loop until a flush ends. */
             replica->shards->apply_at_ms = ctx->now_ms + STALLED_POLL_MS;
@@ -536,7 +564,7 @@ static void apply_durable(struct leaderless_replica *replica)
         const raft_index first = replica->machine.meta.applied_index + 1;
         raft_index last = first;
         const uint64_t began_us = apply_timer_begin(&ctx->apply_timer);
-        const int err = apply_batch(replica, &last);
+        const int err = apply_batch(replica, limit, &last);
         if (err != Q_OK) {
             node_fail_storage(ctx, err, "writing applied entries to db/ failed");
             return;
@@ -547,10 +575,38 @@ static void apply_durable(struct leaderless_replica *replica)
     }
 }
 
+static void apply_part(struct leaderless_replica *replica)
+{
+    struct pacer *pacer = replica->ctx->pacer;
+    const raft_index before = replica->machine.meta.applied_index;
+    const raft_index last = end_of_part(replica);
+    const uint64_t began = pacer_begin_intake(pacer);
+    apply_up_to(replica, last);
+    if (last > before && replica->machine.meta.applied_index == last) {
+        pacer_charge_intake(pacer, began);
+        replica->shards->applies_pages |= is_durable(replica, last + 1);
+        transfer_acknowledge_if_due(replica);
+    }
+}
+
+static void apply_durable(struct leaderless_replica *replica)
+{
+    const bool had_state = leaderless_has_state(replica);
+    if (transfer_has_pending_pages(replica)) {
+        apply_part(replica);
+    } else {
+        apply_up_to(replica, UINT64_MAX);
+    }
+    if (!had_state && leaderless_has_state(replica)) {
+        requests_retry_parked(replica->shards->router);
+    }
+}
+
 void leaderless_shards_log_done(struct leaderless_shards *shards)
 {
     leaderless_clock_reserved(shards);
     shards->apply_at_ms = UINT64_MAX;
+    shards->applies_pages = false;
     struct list waiting;
     list_init(&waiting);
     struct list *link = list_first(&shards->logging);

@@ -554,7 +554,9 @@ static void fill(struct leaderless_shards *shards)
     do {
         link = link->next;
         if (link != &shards->all) {
-            successor_turn(LIST_ITEM(link, struct leaderless_replica, link));
+            struct leaderless_replica *replica = LIST_ITEM(link, struct leaderless_replica, link);
+            successor_turn(replica);
+            transfer_acknowledge_if_due(replica);
         }
     } while (link != end);
 }
@@ -565,10 +567,11 @@ void leaderless_shards_turn(struct leaderless_shards *shards)
         return;
     }
     if (shards->count == 0) {
+        shards->applies_pages = false;
         leaderless_shards_flush(shards); /* That there is nothing here is an answer, too. */
         return;
     }
-    if (shards->ctx->now_ms >= shards->apply_at_ms) {
+    if (shards->applies_pages || shards->ctx->now_ms >= shards->apply_at_ms) {
         leaderless_shards_log_done(shards);
     }
     const uint32_t pace_ms = leaderless_shards_pace_ms(shards);
@@ -607,7 +610,7 @@ uint64_t leaderless_shards_deadline(const struct leaderless_shards *shards)
     if (!leaderless_shards_may_run(shards)) {
         return UINT64_MAX;
     }
-    if (!list_is_empty(&shards->talking)) {
+    if (!list_is_empty(&shards->talking) || shards->applies_pages) {
         return shards->ctx->now_ms;
     }
     if (shards->count == 0) {

@@ -6,6 +6,7 @@
 #include "node/leaderless/moves/life_driver.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/repair/page_reader.h"
+#include "node/raft/disk_space.h"
 #include "node/router/requests.h"
 
 /* Replaces PAGE_WAIT_MS in a shard without writes. A successor repeats its question soon after. */
@@ -48,6 +49,7 @@ static size_t keys_max_of(const struct page_reader *reader)
     if (replica->life.sealed != 0 || page_reader_is_past_keys(reader)) {
         return RESHARD_STEP_KEYS;
     }
+    pacer_rest_for_compactions(pacer, disk_compactions_are_behind(replica->shards->groups));
     if (pacer_reshard_rests(pacer)) {
         return reader->position.place == 0 ? 1 : 0;
     }

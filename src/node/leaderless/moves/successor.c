@@ -131,6 +131,12 @@ bool successor_is(const struct leaderless_replica *replica)
            (keyspace_of(replica)->succeeds != KEYSPACE_NONE || is_filled(replica));
 }
 
+bool successor_is_activating(const struct leaderless_replica *replica)
+{
+    return leaderless_replica_is_member(replica) && successor_is(replica) &&
+           keyspace_of(replica)->succeeds == KEYSPACE_NONE;
+}
+
 /* ---- questions ---- */
 
 /* This node's own, if it has one, and another one with each try that came to nothing. */

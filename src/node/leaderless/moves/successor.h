@@ -22,6 +22,8 @@
  * so.
  */
 bool successor_is(const struct leaderless_replica *replica);
+/* Whether its shard has taken over, so that the replica serves after the next sync of the log. */
+bool successor_is_activating(const struct leaderless_replica *replica);
 void successor_turn(struct leaderless_replica *replica);
 void successor_answered(struct leaderless_replica *replica,
                         const struct leaderless_message *answer,

@@ -13,10 +13,12 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "base/min_max.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "core/cluster/epoch.h"
 #include "db/machine/keys.h"
+#include "node/background/pacer.h"
 #include "node/context/context.h"
 #include "node/leaderless/clock_driver.h"
 #include "node/leaderless/merging.h"
@@ -29,6 +31,7 @@
 #include "node/raft/disk_intake.h"
 #include "node/raft/disk_space.h"
 #include "node/raft/groups.h"
+#include "node/router/requests.h"
 
 #define ASK_AGAIN_MS 500
 /* Without an answer another replica is asked. */
@@ -36,6 +39,9 @@
 /* After a scan, peers may say for this long that the replica is behind, from its earlier reports.
  */
 #define SETTLE_MS 1000
+/* The longest that an acknowledgement waits for the pacer, so that a transfer ends under any load.
+ * It exceeds the delay at which the sender's window shrinks. */
+#define REST_MS_MAX 100
 /* A scan that falls behind the writes more often goes on without them, so that it ends. */
 #define REWINDS_MAX 2
 /* A scan for space is repeated after this time plus its duration, or a multiple if it freed
@@ -55,6 +61,7 @@ struct transfer {
     uint32_t rewind_count;
     uint32_t page_count;
     bool owes_acknowledgement;
+    uint64_t owed_since_ms;
     uint64_t asked_at_ms;
     uint64_t heard_at_ms;
     uint64_t count; /* Versions that have come. */
@@ -88,14 +95,34 @@ static void ask(struct leaderless_replica *replica)
     (void)leaderless_send(replica->shards, transfer->from, replica->group, &message, 0);
 }
 
-/* Holding the acknowledgement back paces the sender by this node's disk. */
-static void acknowledge(struct leaderless_replica *replica)
+/* Holding the acknowledgement back paces the sender by this node's disk and event loop. */
+void transfer_acknowledge_if_due(struct leaderless_replica *replica)
 {
-    replica->transfer->owes_acknowledgement = true;
-    replica->transfer->heard_at_ms = replica->ctx->now_ms;
-    if (!leaderless_replica_is_backlogged(replica)) {
+    struct leaderless_shards *shards = replica->shards;
+    const struct transfer *transfer = replica->transfer;
+    if (transfer == NULL || !transfer->owes_acknowledgement ||
+        leaderless_replica_is_backlogged(replica)) {
+        return;
+    }
+    const uint64_t due_ms =
+        min_u64(pacer_intake_due_ms(shards->ctx->pacer), transfer->owed_since_ms + REST_MS_MAX);
+    if (due_ms > shards->ctx->now_ms) {
+        shards->fill_at_ms = min_u64(shards->fill_at_ms, due_ms);
+    } else {
         ask(replica);
     }
+}
+
+static void acknowledge(struct leaderless_replica *replica)
+{
+    struct transfer *transfer = replica->transfer;
+    if (!transfer->owes_acknowledgement) {
+        transfer->owes_acknowledgement = true;
+        transfer->owed_since_ms = replica->ctx->now_ms;
+    }
+    transfer->heard_at_ms = replica->ctx->now_ms;
+    pacer_note_served(replica->ctx->pacer, requests_load(replica->shards->router).served_total);
+    transfer_acknowledge_if_due(replica);
 }
 
 static bool has_space(const struct leaderless_replica *replica)

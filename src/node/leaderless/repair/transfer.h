@@ -32,6 +32,8 @@ void transfer_answered(struct leaderless_replica *replica,
 /* The start of a large message from that peer: progress, if it is the page that a transfer awaits.
  */
 void transfer_note_piece(struct leaderless_shards *shards, node_id from, struct bytes incoming);
+/* Sends the acknowledgement that was held back, if there is one and its time has come. */
+void transfer_acknowledge_if_due(struct leaderless_replica *replica);
 /* Repeats a request of the running transfer, or changes its source. */
 void transfer_turn(struct leaderless_replica *replica);
 /* For how long the transfer that is under way has got no further, over all its attempts. */

@@ -6,6 +6,7 @@
 #include "base/os/heap.h"
 #include "db/reply.h"
 #include "node/leaderless/clock_driver.h"
+#include "node/leaderless/moves/successor.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/rounds/round_parts.h"
 #include "node/links/peers.h"
@@ -422,7 +423,10 @@ void rounds_take(struct leaderless_shards *shards,
         forward_reply_retry(shards->router, request);
         return;
     }
-    const node_id to = leaderless_choose_replica(shards, request);
+    /* After a reshard the other replicas are no readier, and a refusal would cost a retry timer. */
+    const bool waits = replica != NULL && successor_is_activating(replica) &&
+                       request->only_to == NODE_NONE && !leaderless_shards_are_stalled(shards);
+    const node_id to = waits ? NODE_NONE : leaderless_choose_replica(shards, request);
     if (to == NODE_NONE || !forward_send(shards->router, request, to)) {
         request_park(shards->router, request);
     }

@@ -267,8 +267,8 @@ TEST(beside_clients_a_reshard_takes_small_steps_and_never_starves)
     const struct steps light = run_reshard(50, 10, 0);
     EXPECT(light.keys_max == 128 && is_about(light.cpu_us, UINT64_C(200000) * (25 - 10)));
     const struct steps saturated = run_reshard(50, 100, 0);
-    EXPECT(saturated.keys_max == 128 && is_about(saturated.keys, UINT64_C(20) * 12800));
-    EXPECT(run_reshard(50, 10, 100).keys_max == RESHARD_STEP_KEYS);
+    EXPECT(saturated.keys_max == 128 && is_about(saturated.keys, UINT64_C(20) * 6400));
+    EXPECT(run_reshard(50, 10, 200).keys_max == RESHARD_STEP_KEYS);
 }
 
 TEST(a_reshard_goes_on_soon_after_a_freeze_that_an_outage_has_prolonged)

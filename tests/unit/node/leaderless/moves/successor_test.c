@@ -1,5 +1,7 @@
 /* Reshards of leaderless keyspaces under heavy writes. */
+#include "base/min_max.h"
 #include "db/machine/versions.h"
+#include "harness/fake_disk.h"
 #include "harness/loose_world.h"
 #include "harness/node_inside.h"
 #include "node/background/bulk_scan.h"
@@ -122,6 +124,81 @@ TEST(a_successor_reads_only_its_own_slots)
     loose_close();
 }
 
-TEST_MAIN(CASE(successors_keep_up_with_many_pages_of_writes),
+static void begin_reshard(uint16_t shard_count)
+{
+    struct cluster_command command = {
+        .kind = CLUSTER_COMMAND_RESHARD, .made_for = keyspace()->changed, .keyspace = *keyspace()};
+    command.keyspace.shard_count = shard_count;
+    REQUIRE(root_change(&world, 1, &command) == Q_OK);
+}
+
+/* Returns the steps of the world that the write has taken. Every tenth step has a sync. */
+static uint64_t write_with_slow_syncs(node_id at)
+{
+    const struct bytes args[] = {bytes_of_text("0"), bytes_of_text("value")};
+    const struct request request = {
+        .op = OP_SET, .level = LEVEL_CAUSAL, .keyspace = loose, .args = args, .arg_count = 2};
+    const uint64_t began_ms = world.now_ms;
+    answer_ask(&world, at, &answer, request, 1000);
+    while (answer.count == 0) {
+        for (node_id id = 1; id <= 3; id++) {
+            world.places[id].disk_holds = world.now_ms % 10 != 0;
+        }
+        root_step(&world);
+    }
+    REQUIRE(answer.item.kind == REPLY_STATUS);
+    return world.now_ms - began_ms;
+}
+
+/* The retry timer of parked requests would add up to 50 steps. */
+TEST(writes_pause_for_only_a_few_syncs_at_the_takeover)
+{
+    for (node_id at = 1; at <= 3; at++) {
+        loose_open(3, 3, 1);
+        loose_set(at, LEVEL_ALL, "0", "the clocks are set");
+        begin_reshard(2);
+        uint64_t longest = 0;
+        for (int i = 0, after = 0; after < 10; i++) {
+            REQUIRE(i < 10000);
+            longest = max_u64(longest, write_with_slow_syncs(at));
+            after += keyspace()->shard_count == 2;
+        }
+        print_message("# node %u: %llu steps\n", at, (unsigned long long)longest);
+        EXPECT(longest <= 70);
+        loose_close();
+    }
+}
+
+static uint64_t slices_during_writes(uint64_t ms)
+{
+    const uint64_t before = bulk_scans_totals(loose_node(1)->ctx).slices;
+    for (const uint64_t until_ms = world.now_ms + ms; world.now_ms < until_ms;) {
+        loose_set(1, LEVEL_ONE, "0", "value");
+    }
+    return bulk_scans_totals(loose_node(1)->ctx).slices - before;
+}
+
+TEST(beside_clients_a_reshard_waits_for_compactions_but_ends)
+{
+    static struct fake_disk disk = {.usage.free = UINT32_MAX, .compactions_are_behind = true};
+    const struct disk_probe probe = fake_disk_probe(&disk);
+    loose_open(3, 3, 1);
+    loose_set(1, LEVEL_ALL, "0", "the clocks are set");
+    for (int i = 0; i < KEYS; i++) {
+        loose_set(1, LEVEL_ONE, key_of(i), "value");
+    }
+    loose_node(1)->ctx->options.reshard_pace = 50;
+    node_watch_disk(loose_node(1)->groups, &probe);
+    begin_reshard(2);
+    EXPECT(slices_during_writes(3000) <= 2); /* The first key for each successor. */
+    EXPECT(keyspace()->shard_count == 1);
+    (void)slices_during_writes(9000);
+    EXPECT(keyspace()->shard_count == 2);
+    loose_close();
+}
+
+TEST_MAIN(CASE(writes_pause_for_only_a_few_syncs_at_the_takeover),
+          CASE(beside_clients_a_reshard_waits_for_compactions_but_ends),
+          CASE(successors_keep_up_with_many_pages_of_writes),
           CASE(a_successor_returns_to_the_replica_on_its_node_when_that_answers_again),
           CASE(a_successor_reads_only_its_own_slots))

@@ -1,4 +1,5 @@
 /* State transfers of many pages, while the shard is written to. */
+#include "base/min_max.h"
 #include "harness/fake_disk.h"
 #include "harness/loose_world.h"
 #include "harness/node_inside.h"
@@ -271,7 +272,79 @@ TEST(the_sender_keeps_more_writes_for_a_receiver_that_pauses)
     finish_and_compare();
 }
 
-TEST_MAIN(CASE(the_sender_keeps_more_writes_for_a_receiver_that_pauses),
+#define MANY_KEYS  20000
+#define BATCH_KEYS 100
+
+static void set_batch(int first, const char *value)
+{
+    static struct answer answers[BATCH_KEYS];
+    for (int i = 0; i < BATCH_KEYS; i++) {
+        char key[32];
+        (void)snprintf(key, sizeof key, "many:%d", first + i);
+        const struct bytes args[] = {bytes_of_text(key), bytes_of_text(value)};
+        const struct request request = {
+            .op = OP_SET, .level = LEVEL_ONE, .keyspace = loose, .args = args, .arg_count = 2};
+        answers[i] = (struct answer){0};
+        answer_ask(&world, 1, &answers[i], request, 1000);
+    }
+    for (int i = 0; i < BATCH_KEYS; i++) {
+        answer_wait(&world, &answers[i]);
+        REQUIRE(answers[i].item.kind == REPLY_STATUS);
+        answer_deinit(&answers[i]);
+    }
+}
+
+static bool is_filled(void)
+{
+    return receiver()->jump_index != 0 &&
+           receiver()->machine.meta.applied_index >= receiver()->jump_index;
+}
+
+/* Transfers many small keys to node 3. Returns the steps of the world from its first page on. */
+static uint64_t transfer_many_keys(bool has_client)
+{
+    static char value[200];
+    memset(value, 'v', sizeof value - 1);
+    loose_open_tweaked(3, 3, keep_little);
+    loose_set(1, LEVEL_ALL, "k", "the clocks are set");
+    loose_cut_off(3, true);
+    for (int i = 0; i < MANY_KEYS; i += BATCH_KEYS) {
+        set_batch(i, value);
+    }
+    root_run_for(&world, 2500);
+    loose_cut_off(3, false);
+    uint64_t steps = 0;
+    raft_index most = 0;
+    for (int i = 0; !is_filled(); i++) {
+        REQUIRE(i < 20000);
+        const raft_index before = receiver()->machine.meta.applied_index;
+        if (has_client) {
+            REQUIRE(loose_holds(3, LEVEL_ONE, "absent", NULL));
+        }
+        root_step(&world);
+        most = max_u64(most, receiver()->machine.meta.applied_index - before);
+        steps += most > 0;
+    }
+    print_message("# %llu steps, at most %llu versions in one\n", (unsigned long long)steps,
+                  (unsigned long long)most);
+    REQUIRE(receiver()->last >= MANY_KEYS);
+    REQUIRE(most <= 4 * 64); /* A part in each turn and after each sync. A page has over 1,000. */
+    root_run_for(&world, 1000);
+    REQUIRE(loose_agrees());
+    loose_close();
+    return steps;
+}
+
+TEST(pages_are_applied_in_small_parts_and_with_rests_beside_clients)
+{
+    const uint64_t alone = transfer_many_keys(false);
+    EXPECT(alone < MANY_KEYS / 64 * 5 / 4);
+    const uint64_t beside_client = transfer_many_keys(true);
+    EXPECT(beside_client > 2 * alone && beside_client < 5 * alone);
+}
+
+TEST_MAIN(CASE(pages_are_applied_in_small_parts_and_with_rests_beside_clients),
+          CASE(the_sender_keeps_more_writes_for_a_receiver_that_pauses),
           CASE(one_scan_brings_the_writes_that_are_made_during_it),
           CASE(a_page_is_read_once_by_another_thread_however_long_that_takes),
           CASE(a_transfer_resumes_after_a_long_cut),
