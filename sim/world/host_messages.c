@@ -5,6 +5,8 @@
 #include "node/links/peer_message.h"
 #include "node/links/pieces.h"
 #include "node/links/upgrade.h"
+#include "node/raft/groups.h"
+#include "node/raft/replica.h"
 #include "sim/world/world.h"
 
 /* What a message says of one group. */
@@ -211,7 +213,9 @@ static void check_arrived(struct host *host,
             continue;
         }
         damage_heard(host, part.group, from, &message);
-        if (listens && message.entry_count == 0) {
+        /* A replica that is added to a running node is silent during its rollback check. */
+        const bool is_resumed = groups_replica(host->node->groups, part.group)->resume.is_done;
+        if (listens && is_resumed && message.entry_count == 0) {
             check_part_arrived(host, &before[part.group], part.group, &message);
         }
     }
