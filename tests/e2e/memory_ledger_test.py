@@ -10,7 +10,7 @@ import select
 from harness import (Error, Resp, Serve, case, contains, encode, equal, expect, http_get, main,
                      note, wait_until)
 from memory_pressure import Pressure
-from memory_sweep import CALL, COUNTERS, MIB, OPTIONS, Sweep, expect_within, peak
+from memory_sweep import CALL, COUNTERS, MIB, OPTIONS, Peaks, Sweep, expect_within
 
 ELEMENT = b"e" * 32000
 # One recipe for each way of holding memory.
@@ -56,21 +56,22 @@ def under_pressure(mib, large, count=1, **choice):
         sweep = Sweep(nodes.resp(1), large, budget=budget)
         # A client that has read a large reply is served while the clients' memory is full.
         sweep.must(["SET", "{a}to", ELEMENT * 4], ["GET", "{a}to"])
+        peaks = Peaks(nodes, budget)
         with Pressure(nodes.resp(1), budget) as pressure:
             sweep.while_filling = pressure.paused
 
             def check(what):
-                for node in nodes.all_nodes():
-                    expect_within(nodes, node, f"node {node}, {what}", budget)
+                peaks.record(what)
                 pressure.check()
             commands_near_the_limit(sweep, budget, check)
             refused = sweep.run(None, check, **choice) if large else 0
         check("the end")
-        peaks = ", ".join(str(peak(nodes, node) >> 20) for node in nodes.all_nodes())
-        note(f"peak {peaks} of {mib} MiB; {refused} commands refused, "
+        highest = ", ".join(str(size >> 20) for size in peaks.highest.values())
+        note(f"peak {highest} of {mib} MiB; {refused} commands refused, "
              f"{metric(nodes, 'quorate_memory_waits_total'):.0f} waits; {pressure.writes} writes "
              f"and {pressure.pings} PINGs beside, the longest {pressure.longest_ping_s:.2f} s; "
              f"{pressure.closed_writers} writers closed")
+        equal(peaks.excesses, [])
         expect(pressure.writes > 0 and pressure.pings > 0, "the other clients were not served")
         expect(pressure.closed_writers <= 1 + pressure.writes // 100, "writers were closed")
 

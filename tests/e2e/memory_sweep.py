@@ -10,7 +10,7 @@ import hashlib
 import pathlib
 import re
 
-from harness import ROOT, Error, Resp, encode, equal, expect, wait_until
+from harness import ROOT, Error, Resp, encode, equal, expect, note, wait_until
 
 MIB = 1 << 20
 BUDGET = 80 * MIB
@@ -129,6 +129,25 @@ def peak(nodes, node):
 
 def expect_within(nodes, node, what, budget=BUDGET):
     expect(peak(nodes, node) <= budget, lambda: f"{what}: {peak(nodes, node) >> 20} MiB")
+
+
+class Peaks:
+    """Collects every step that passes the budget, so that one long run shows them all."""
+
+    def __init__(self, nodes, budget):
+        self.nodes, self.budget = nodes, budget
+        self.highest = dict.fromkeys(nodes.all_nodes(), 0)
+        self.excesses = []
+
+    def record(self, what):
+        for node in self.highest:
+            size = peak(self.nodes, node)
+            self.highest[node] = max(self.highest[node], size)
+            if size > self.budget:
+                self.excesses.append(f"node {node}, {what}: {size >> 20} MiB")
+                note(self.excesses[-1])
+                # This resets the kernel's high-water mark.
+                pathlib.Path(f"/proc/{self.nodes.processes[node].pid}/clear_refs").write_text("5")
 
 
 def recipes():
@@ -252,7 +271,8 @@ class Sweep:
         """Calls `after_each` with a description of each command, and `restart`, if any, after each
         recipe that was refused in some way; if `is_short`, only after COPY. `only` replaces the
         recipes. Returns the number refused."""
-        self.prepare()
+        with self.while_filling():
+            self.prepare()
         refused = 0
         lines = sorted(only or recipes(), key=lambda line: line.startswith("!"))
         for number, recipe in enumerate(lines):
