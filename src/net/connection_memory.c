@@ -92,7 +92,40 @@ void connections_poll_claims(struct budget *budget)
     }
 }
 
-bool connections_drain(struct budget *budget)
+static bool is_slow(const struct connection *connection, uint64_t now_ms, uint64_t room)
+{
+    return connection_unwritten(connection) > 0 &&
+           (now_ms >= connection->moved_ms + SLOW_MS || connection->held.size > room);
+}
+
+static void close_for_command(struct connection *connection)
+{
+    connection->listener->stats.memory_closed++;
+    log_event(LOG_WARN, "client_closed",
+              "reason=\"does not read, and a large command needs the memory\" bytes=%zu",
+              connection->held.size);
+    connection_close(connection);
+}
+
+/* Closes slow readers, the longest stalled first, but spares large replies. Returns what is left of
+ * `slow_size`. */
+static size_t close_slow_readers(struct budget *budget, size_t slow_size, uint64_t now_ms)
+{
+    const struct memory_ledger *ledger = budget->ledger;
+    struct list *link = budget->holders.next;
+    while (link != &budget->holders && slow_size > ledger->accounts[LEDGER_CLIENTS].limit) {
+        struct connection *connection = connection_at(link);
+        link = link->next;
+        if (connection->held.size <= ledger->room && is_slow(connection, now_ms, ledger->room)) {
+            slow_size -= connection->held.size - BUDGET_FREE;
+            close_for_command(connection);
+            link = budget->holders.next; /* Its owner may have changed the list. */
+        }
+    }
+    return slow_size;
+}
+
+bool connections_drain(struct budget *budget, uint64_t *flooded_drain)
 {
     const struct memory_ledger *ledger = budget->ledger;
     const uint64_t now_ms = clock_monotonic_ms();
@@ -102,8 +135,7 @@ bool connections_drain(struct budget *budget)
     for (struct list *link = budget->holders.next; link != &budget->holders; link = link->next) {
         struct connection *connection = connection_at(link);
         const size_t size = connection->held.size;
-        if (connection_unwritten(connection) == 0 ||
-            (now_ms < connection->moved_ms + SLOW_MS && size <= ledger->room)) {
+        if (!is_slow(connection, now_ms, ledger->room)) {
             continue;
         }
         slow_size += size - BUDGET_FREE;
@@ -113,16 +145,17 @@ bool connections_drain(struct budget *budget)
         if ((is_late || is_stuck) && (victim == NULL || size > victim->held.size)) {
             victim = connection;
         }
+        if (is_stuck && connection->moved_ms > ledger->drain_from_ms + SLOW_MS) {
+            *flooded_drain = ledger->drain_number;
+        }
     }
-    if (slow_size <= ledger->accounts[LEDGER_CLIENTS].limit) {
-        return false;
+    if (slow_size > ledger->accounts[LEDGER_CLIENTS].limit && victim != NULL) {
+        slow_size -= victim->held.size - BUDGET_FREE;
+        close_for_command(victim);
     }
-    if (victim != NULL) {
-        victim->listener->stats.memory_closed++;
-        log_event(LOG_WARN, "client_closed",
-                  "reason=\"does not read, and a large command needs the memory\" bytes=%zu",
-                  victim->held.size);
-        connection_close(victim);
+    if (*flooded_drain == ledger->drain_number) {
+        slow_size = close_slow_readers(budget, slow_size, now_ms);
     }
-    return now_ms < ledger->drain_from_ms + 2 * (uint64_t)DRAIN_MS;
+    return slow_size > ledger->accounts[LEDGER_CLIENTS].limit &&
+           now_ms < ledger->drain_from_ms + 2 * (uint64_t)DRAIN_MS;
 }

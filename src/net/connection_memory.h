@@ -19,7 +19,9 @@ bool connection_is_stalled(struct budget_holder *held);
 /* Once for each tick of the ledger: wakes the connections that need wait no longer. */
 void connections_poll_claims(struct budget *budget);
 /* For a claim that waits: closes connections whose replies stay unread. False when slow readers
- * hold no more than the clients' limit. */
-bool connections_drain(struct budget *budget);
+ * hold no more than the clients' limit. If a client that stalled during the wait has to be closed,
+ * waiting for the next ones is of no use: `flooded_drain`, which the caller keeps, then becomes the
+ * ledger's drain_number, and slow readers are closed at once. */
+bool connections_drain(struct budget *budget, uint64_t *flooded_drain);
 
 #endif

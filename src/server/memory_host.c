@@ -138,8 +138,9 @@ void memory_host_turn(struct server *server)
     }
     host->polled_tick_ms = ledger->tick_at_ms;
     connections_poll_claims(&server->client_memory);
-    if (ledger->accounts[LEDGER_CLIENTS].is_draining &&
-        !connections_drain(&server->client_memory)) {
+    /* Also after the claim has stopped waiting for clients, because more of them may stall. */
+    if (ledger->draining_for != 0 && is_over(ledger, LEDGER_CLIENTS) &&
+        !connections_drain(&server->client_memory, &host->flooded_drain)) {
         host->clients_drain = ledger->drain_number;
     }
 }

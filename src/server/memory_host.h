@@ -13,6 +13,7 @@ struct memory_host {
     uint64_t flush_drain;   /* The ledger's drain_number for which a flush was started, ... */
     uint64_t flush_goal;    /* ... and the count of flushes at which that has ended. */
     uint64_t clients_drain; /* The drain_number for which no slow reader was left. */
+    uint64_t flooded_drain; /* For connections_drain. */
     uint64_t polled_tick_ms;
     uint64_t near_until_ms; /* The process was close to its budget a moment before. */
     bool is_short;          /* What the allocator was told last. */
