@@ -19,6 +19,8 @@
  * size may run beside any command. */
 #define SLACK_PART       32
 #define MEASURE_EVERY_MS 100
+/* A command counts the bytes that it asks for. The allocator's size classes add up to this part. */
+#define ROUNDING_PART 4
 /* The longest wait of a compaction for the replies and rows that a large command has left. */
 #define COMPACTION_DELAY_MS 1000
 
@@ -94,19 +96,26 @@ static uint64_t used_from(const struct memory_ledger *ledger, size_t first)
     return bytes;
 }
 
+static uint64_t with_rounding(uint64_t of_commands)
+{
+    return of_commands + of_commands / ROUNDING_PART;
+}
+
 static bool fits(const struct memory_ledger *ledger, uint64_t bytes)
 {
     return used_from(ledger, 0) + bytes <= ledger->capacity;
 }
 
-/* `of_commands` are resident bytes that claims account for. */
-static void measure(struct memory_ledger *ledger, uint64_t of_commands)
+/* `allocated` are the resident bytes of a command without a grant. Those with one may not have used
+ * it yet, so beside them the result is only a lower bound. */
+static void measure(struct memory_ledger *ledger, uint64_t allocated)
 {
     struct ledger_account *other = &ledger->accounts[LEDGER_OTHER];
     if (ledger->host.resident != NULL) {
-        const uint64_t known = used_from(ledger, 0) - other->used + of_commands;
-        other->used =
-            max_u64(minus_u64(ledger->host.resident(ledger->host.context), known), other->max);
+        const uint64_t granted = granted_bytes(ledger);
+        const uint64_t known = used_from(ledger, 0) - other->used + granted + allocated;
+        other->used = max_u64(minus_u64(ledger->host.resident(ledger->host.context), known),
+                              granted > 0 ? other->used : other->max);
     }
 }
 
@@ -124,7 +133,7 @@ static uint64_t floor_of(const struct memory_ledger *ledger, size_t id)
 static void set_limits(struct memory_ledger *ledger, uint64_t for_commands, size_t first)
 {
     uint64_t left = minus_u64(ledger->capacity - ledger->capacity / SLACK_PART,
-                              used_from(ledger, LEDGER_TABLE + 1) + for_commands);
+                              used_from(ledger, LEDGER_TABLE + 1) + with_rounding(for_commands));
     for (size_t i = 0; i <= LEDGER_TABLE; i++) {
         left = minus_u64(left, floor_of(ledger, i));
     }
@@ -138,7 +147,8 @@ static void set_limits(struct memory_ledger *ledger, uint64_t for_commands, size
 
 static void set_terms(struct memory_ledger *ledger, uint64_t held, bool has_waiter)
 {
-    const uint64_t beside = used_from(ledger, 0) - ledger->accounts[LEDGER_COMPACTION].used + held;
+    const uint64_t beside =
+        used_from(ledger, 0) - ledger->accounts[LEDGER_COMPACTION].used + with_rounding(held);
     const uint64_t fitting =
         max_u64(minus_u64(ledger->capacity, beside), floor_of(ledger, LEDGER_COMPACTION));
     struct compaction_terms *terms = &ledger->terms;
@@ -197,7 +207,8 @@ static bool may_grant(const struct memory_ledger *ledger,
                       uint64_t others)
 {
     const bool is_behind = ledger->compaction_due_ms != 0 || others > 0;
-    return fits(ledger, others + claim->bytes + (is_behind ? ledger->compaction_wanted : 0)) ||
+    const uint64_t compaction = is_behind ? ledger->compaction_wanted : 0;
+    return fits(ledger, with_rounding(others + claim->bytes) + compaction) ||
            is_drained(ledger, claim);
 }
 
@@ -263,7 +274,7 @@ void ledger_tick(struct memory_ledger *ledger, uint64_t now_ms)
     follow_waiter(ledger, waiter, now_ms);
     if (waiter != NULL || ledger->taken > 0 || now_ms >= ledger->measure_at_ms) {
         ledger->measure_at_ms = now_ms + MEASURE_EVERY_MS;
-        measure(ledger, granted_bytes(ledger));
+        measure(ledger, 0);
     }
     ledger->taken = 0;
     rebalance(ledger, ledger->room);
@@ -322,7 +333,7 @@ bool ledger_reserve(struct memory_ledger *ledger,
     if (claim == first_waiting(ledger)) {
         ledger->draining_for = 0;
         ledger->host.sync(ledger->host.context);
-        measure(ledger, granted_bytes(ledger) + allocated);
+        measure(ledger, allocated);
         rebalance(ledger, 0);
         if (try_grant(ledger, claim)) {
             return true;

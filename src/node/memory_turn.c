@@ -23,6 +23,9 @@ void node_memory_turn(struct node *node)
     compaction_follow_ledger(node->control);
     ledger->accounts[LEDGER_BULK].used = bulk_scans_memory(ctx->scans);
     ledger->accounts[LEDGER_LOG].used = ctx->log_memory;
+    /* The log is cut before a tick, so it shrinks one tick after the flush or the compaction. */
+    ledger->accounts[LEDGER_LOG].is_draining = ledger->accounts[LEDGER_TABLE].is_draining ||
+                                               ledger->accounts[LEDGER_COMPACTION].is_draining;
     ledger->accounts[LEDGER_REQUESTS].used =
         requests_load(node->router).bytes + (wal_appended(ctx->wal) - wal_durable(ctx->wal));
     ledger->accounts[LEDGER_HISTORIES].used = memory_of_histories(node->groups);

@@ -3,7 +3,7 @@
 #include "harness/test.h"
 
 #define CAPACITY 3200
-#define LIMIT    2400
+#define LIMIT    1920 /* 2400 with the allocator's rounding. */
 #define TABLE    640
 
 static struct memory_ledger ledger;
@@ -55,13 +55,25 @@ TEST(caches_shrink_for_a_command_and_for_unreported_memory_and_grow_again)
 {
     open_ledger(300);
     EXPECT(table->used == TABLE);
-    EXPECT(ledger_reserve(&ledger, 1, LIMIT, 0) && table->used + 300 + LIMIT <= CAPACITY);
+    EXPECT(ledger_reserve(&ledger, 1, LIMIT, 0) && table->used + 300 + 2400 <= CAPACITY);
     ledger_release(&ledger, 1);
     tick(1);
     EXPECT(table->used == TABLE && ledger_deadline(&ledger) == UINT64_MAX);
     resident = 2200;
     tick(30);
     EXPECT(table->used + resident + ledger.room <= CAPACITY);
+}
+
+TEST(a_grant_that_is_not_used_yet_does_not_hide_unreported_memory)
+{
+    open_ledger(500);
+    EXPECT(ledger_reserve(&ledger, 1, LIMIT, 0));
+    tick(30);
+    EXPECT(ledger_renew(&ledger, 1) && table->used + 500 + 2400 <= CAPACITY);
+    ledger_release(&ledger, 1);
+    resident = 0;
+    tick(1);
+    EXPECT(ledger.accounts[LEDGER_OTHER].used == 0);
 }
 
 TEST(a_claim_that_can_never_fit_waits_only_for_what_can_be_freed)
@@ -84,8 +96,8 @@ TEST(a_claim_that_can_never_fit_waits_only_for_what_can_be_freed)
 TEST(claims_are_granted_in_order_and_a_compaction_is_overtaken_once)
 {
     open_ledger(0);
-    EXPECT(ledger_reserve(&ledger, 1, 1500, 0));
-    EXPECT(!ledger_reserve(&ledger, 2, LIMIT, 0) && !ledger_reserve(&ledger, 3, 900, 0));
+    EXPECT(ledger_reserve(&ledger, 1, 1200, 0));
+    EXPECT(!ledger_reserve(&ledger, 2, LIMIT, 0) && !ledger_reserve(&ledger, 3, 720, 0));
     ledger.compaction_wanted = 2000;
     tick(5);
     EXPECT(compaction->used == 0 && ledger_room(&ledger, 4) < ledger.room);
@@ -115,7 +127,7 @@ TEST(other_shards_keep_their_cache_during_a_compaction_and_their_room_beside_a_t
 TEST(two_holders_that_both_grow_do_not_wait_for_each_other)
 {
     open_ledger(0);
-    EXPECT(ledger_reserve(&ledger, 1, 1200, 0) && ledger_reserve(&ledger, 2, 1200, 0));
+    EXPECT(ledger_reserve(&ledger, 1, 960, 0) && ledger_reserve(&ledger, 2, 960, 0));
     EXPECT(!ledger_reserve(&ledger, 1, LIMIT, 0) && !ledger_reserve(&ledger, 2, LIMIT, 0));
     tick(1);
     EXPECT(ledger_renew(&ledger, 1) && ledger_is_waiting(&ledger, 2));
@@ -138,6 +150,7 @@ TEST(abandoned_claims_lapse_together_and_make_room_in_a_full_queue)
 TEST_MAIN(
     CASE(without_a_budget_everything_is_granted),
     CASE(caches_shrink_for_a_command_and_for_unreported_memory_and_grow_again),
+    CASE(a_grant_that_is_not_used_yet_does_not_hide_unreported_memory),
     CASE(a_claim_that_can_never_fit_waits_only_for_what_can_be_freed),
     CASE(claims_are_granted_in_order_and_a_compaction_is_overtaken_once),
     CASE(other_shards_keep_their_cache_during_a_compaction_and_their_room_beside_a_transaction),
