@@ -17,6 +17,16 @@ bool cluster_node_is_lost(const struct cluster_node *node)
     return node != NULL && node->nonce == cluster_lost_nonce(node->id);
 }
 
+node_id cluster_node_left_with(const struct cluster_map *map, uint64_t nonce)
+{
+    for (size_t i = 0; i < map->gone_count; i++) {
+        if (map->gone[i].kind == CLUSTER_GONE_NODE && map->gone[i].nonce == nonce) {
+            return map->gone[i].id;
+        }
+    }
+    return NODE_NONE;
+}
+
 /* ---- sets of nodes ---- */
 
 bool node_set_has(const struct node_set *set, node_id id)

@@ -14,18 +14,6 @@ static void say_node(struct change *change, node_id id)
 
 /* --- Joining ---------------------------------------------------------------------------------- */
 
-/* Was the directory a member that has left? NODE_NONE when not, or so long ago that nobody knows.
- */
-static node_id left_with(const struct cluster_map *map, uint64_t nonce)
-{
-    for (size_t i = 0; i < map->gone_count; i++) {
-        if (map->gone[i].kind == CLUSTER_GONE_NODE && map->gone[i].nonce == nonce) {
-            return map->gone[i].id;
-        }
-    }
-    return NODE_NONE;
-}
-
 /* From this version on a replacement can be cancelled, and superseded at any stage. */
 static bool has_version_3(const struct cluster_map *map)
 {
@@ -81,7 +69,7 @@ static int refuse_address(struct change *change, const struct cluster_node *hold
 static int check_newcomer(struct change *change, node_id old)
 {
     const struct cluster_node *asked = &change->command->node;
-    const node_id left = left_with(change->map, asked->nonce);
+    const node_id left = cluster_node_left_with(change->map, asked->nonce);
     if (left != NODE_NONE) {
         text_word(&change->text, "this data directory was ");
         say_node(change, left);
@@ -184,7 +172,7 @@ static int take_seat(struct change *change, struct cluster_node *node)
     if (node->state == CLUSTER_NODE_REMOVING || asked->first_cell != 0 ||
         cluster_address_compare(&node->peer, &asked->peer) != 0 ||
         cluster_map_node_by_nonce(change->map, asked->nonce) != NULL ||
-        left_with(change->map, asked->nonce) != NODE_NONE) {
+        cluster_node_left_with(change->map, asked->nonce) != NODE_NONE) {
         say_node(change, node->id);
         return change_refuse(change, " has never started, but only a new directory at its address "
                                      "can take its seat, and only until it is removed");
@@ -567,7 +555,8 @@ int change_displace(struct change *change)
                             old != NULL ? old->changed : map->version);
     }
     if (has_cells(map) || command->node.first_cell != 0 || replacer_of(map, old->id) != NULL ||
-        left_with(map, command->node.nonce) != NODE_NONE || map->node_count == CLUSTER_NODES_MAX) {
+        cluster_node_left_with(map, command->node.nonce) != NODE_NONE ||
+        map->node_count == CLUSTER_NODES_MAX) {
         say_node(change, old->id);
         return change_refuse(change,
                              " cannot be replaced by itself: that needs an empty data directory, "

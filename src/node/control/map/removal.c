@@ -198,16 +198,6 @@ int removal_note_expelled(struct node_context *ctx)
     return ctx->options.starts_over ? store(ctx, ctx->view.map, true) : Q_OK;
 }
 
-bool removal_is_in_map(const struct cluster_map *map, uint64_t nonce)
-{
-    for (size_t i = 0; i < map->gone_count; i++) {
-        if (map->gone[i].kind == CLUSTER_GONE_NODE && map->gone[i].nonce == nonce) {
-            return true;
-        }
-    }
-    return false;
-}
-
 void removal_receive_map(struct node_context *ctx, struct bytes encoded)
 {
     if (!ctx->options.starts_over || ctx->identity.cluster_id != 0) {
@@ -215,7 +205,7 @@ void removal_receive_map(struct node_context *ctx, struct bytes encoded)
     }
     struct cluster_map *map = map_new();
     if (map_merge(map, encoded) == Q_OK && map->cluster_version >= CLUSTER_VERSION_5 &&
-        removal_is_in_map(map, ctx->identity.nonce)) {
+        cluster_node_left_with(map, ctx->identity.nonce) != NODE_NONE) {
         const int err = store(ctx, map, false);
         node_fail(ctx, err == Q_OK ? Q_EGONE : err, "%s",
                   err == Q_OK ? "this node has left the cluster before its invitation arrived"

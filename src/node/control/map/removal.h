@@ -66,8 +66,6 @@ bool removal_follow_map(struct control *control);
 /* The node is out of its cluster, and has handed nothing over. Does nothing without starts_over.
  * Q_OK, Q_EIO, Q_ENOSPC. */
 int removal_note_expelled(struct node_context *ctx);
-/* True if the map lists the directory with that nonce as a node that has left. */
-bool removal_is_in_map(const struct cluster_map *map, uint64_t nonce);
 /* A whole map has reached a node that has no cluster. If that map has admitted and removed the
  * node, its nonce can never join, so it stores its removal. Does nothing without starts_over. */
 void removal_receive_map(struct node_context *ctx, struct bytes encoded);

@@ -7,7 +7,6 @@
 #include "core/cluster/epoch.h"
 #include "db/map_buf.h"
 #include "node/context/context.h"
-#include "node/control/map/removal.h"
 #include "node/control/membership/about.h"
 #include "node/control/membership/invite.h"
 #include "node/control/membership/joining.h"
@@ -536,7 +535,7 @@ static bool has_left(const struct cluster_map *map, node_id from, const struct p
 static bool must_start_over(const struct node_context *ctx, const struct join_wish *asked)
 {
     return ctx->options.starts_over && node_has_version(ctx, CLUSTER_VERSION_5) &&
-           removal_is_in_map(ctx->view.map, asked->node.nonce);
+           cluster_node_left_with(ctx->view.map, asked->node.nonce) != NODE_NONE;
 }
 
 void hosting_receive(struct control *control,
