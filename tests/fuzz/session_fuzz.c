@@ -33,6 +33,7 @@
 #include "node/router/blocking/unblock.h"
 #include "node/router/cross_shard/stats.h"
 #include "node/router/map_change.h"
+#include "unit/front/fake_assembly.h"
 #include "unit/front/fake_checkpoint.h"
 #include "unit/front/fake_health.h"
 #include "unit/front/fake_replica_view.h"

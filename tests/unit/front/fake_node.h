@@ -66,6 +66,7 @@ struct fake_node {
     struct broadcast *broadcast; /* That waits for it. */
 };
 
+#include "unit/front/fake_assembly.h"
 #include "unit/front/fake_broadcast.h"
 #include "unit/front/fake_changes.h"
 #include "unit/front/fake_checkpoint.h"
