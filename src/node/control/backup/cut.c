@@ -187,6 +187,13 @@ static int read_slice(void *owner, struct engine *view)
     return cut->is_of_rows ? read_rows(cut) : cut_stream_slice(&cut->stream, &cut->bytes);
 }
 
+/* A spool may take half of the disk's room above the reserve. */
+static uint64_t spool_size_max(const struct control *control)
+{
+    const struct disk_status disk = node_disk_status(control->groups);
+    return disk.is_measured ? minus_u64(disk.room, disk.usage.reserve) / 2 : 0;
+}
+
 static void on_slice_read(void *owner, int err)
 {
     struct cut *cut = owner;
@@ -194,6 +201,7 @@ static void on_slice_read(void *owner, int err)
     const struct replica *replica = groups_replica(control->groups, cut->about.group);
     bulk_scan_count_file_bytes(cut->scan, cut->stream.spool_read_size);
     cut->stream.spool_read_size = 0;
+    cut->stream.sort_limits.disk_max = spool_size_max(control);
     if (err != Q_OK) {
         drop(control, cut, err);
     } else if (replica != NULL && replica->fence.is_up) {
@@ -468,21 +476,20 @@ void node_cut_open_cancel(struct cut_opening *opening)
 
 /* ---- reading ---- */
 
-/* A collection that fits into a third of the block cache is read from there. The spool may take
- * half of the disk's room above the reserve. */
+/* A collection that fits into a third of the block cache is read from there. */
 static void allow_sorting(struct control *control, struct cut *cut)
 {
     const struct node_context *ctx = control->ctx;
-    const struct disk_status disk = node_disk_status(control->groups);
+    const uint64_t disk_max = spool_size_max(control);
     const uint64_t memory = ledger_limit(ctx->ledger, LEDGER_BULK, SORT_MEMORY_MAX);
     const uint64_t cache = max_u64(ctx->ledger->accounts[LEDGER_BLOCK_CACHE].used, memory);
-    if (control->cuts->sorter == NULL && !cut->is_of_rows && disk.is_measured) {
+    if (control->cuts->sorter == NULL && !cut->is_of_rows && disk_max > 0) {
         control->cuts->sorter = cut;
         cut->stream.sort_limits =
             (struct sort_limits){.files = ctx->env->files,
                                  .size_min = max_u64(cache / 3, SORT_SIZE_MIN),
                                  .memory_max = memory,
-                                 .disk_max = minus_u64(disk.room, disk.usage.reserve) / 2};
+                                 .disk_max = disk_max};
     }
 }
 
