@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "cli/backup/archive/catalog.h"
 #include "cli/backup/archive/envelope.h"
+#include "cli/backup/archive/retention.h"
 #include "cli/backup/archive/segment.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -2,6 +2,7 @@
 #include "base/err.h"
 #include "base/os/clock.h"
 #include "cli/backup/archive/archiver_private.h"
+#include "cli/backup/archive/retention.h"
 #include "cli/backup/archive/schedule.h"
 #include "cli/size_text.h"
 

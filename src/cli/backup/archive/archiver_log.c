@@ -1,6 +1,7 @@
 /* Stores what the log tracker delivers, and finds the flushes and drops in it. */
 #include "base/os/clock.h"
 #include "cli/backup/archive/archiver_private.h"
+#include "cli/backup/archive/retention.h"
 #include "db/archive/entry_summary.h"
 
 #include <inttypes.h>

@@ -97,7 +97,5 @@ const struct catalog_base *catalog_base_at(const struct catalog *catalog,
                                            bool must_be_full);
 /* The last time that can be restored; 0 = none. */
 uint64_t catalog_latest_ms(const struct catalog *catalog);
-/* Forgets the bases that no time within `retain_ms` of the latest needs. True if there were any. */
-bool catalog_expire(struct catalog *catalog, uint64_t retain_ms);
 
 #endif

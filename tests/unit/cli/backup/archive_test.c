@@ -2,6 +2,7 @@
 #include "base/err.h"
 #include "base/prng.h"
 #include "cli/backup/archive/inspect.h"
+#include "cli/backup/archive/retention.h"
 #include "cli/backup/archive/schedule.h"
 #include "cli/backup/archive/upkeep.h"
 #include "cli/backup/archive/writer.h"
