@@ -5,6 +5,7 @@
 #include "base/os/heap.h"
 #include "cli/backup/archive/objects.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <time.h>
 
@@ -64,6 +65,11 @@ const char *archive_error(const struct archive *archive)
     return archive->error;
 }
 
+const char *archive_end_warning(const struct archive *archive)
+{
+    return archive->end_warning[0] != '\0' ? archive->end_warning : NULL;
+}
+
 const char *archive_time_text(uint64_t time_ms, char out[ARCHIVE_TIME_SIZE])
 {
     const time_t seconds = (time_t)(time_ms / 1000);
@@ -76,14 +82,14 @@ const char *archive_time_text(uint64_t time_ms, char out[ARCHIVE_TIME_SIZE])
 
 /* `before_ms` and `after_ms` are the nearest times that can be restored; 0 = none. */
 static int refuse_time(struct archive *archive,
-                       uint64_t at_ms,
+                       const struct archive_query *query,
                        uint64_t before_ms,
                        uint64_t after_ms)
 {
     char at[ARCHIVE_TIME_SIZE];
     char before[ARCHIVE_TIME_SIZE];
     char after[ARCHIVE_TIME_SIZE];
-    (void)archive_time_text(at_ms, at);
+    (void)archive_time_text(query->at_ms, at);
     (void)archive_time_text(before_ms, before);
     (void)archive_time_text(after_ms, after);
     if (before_ms == 0 && after_ms == 0) {
@@ -97,49 +103,128 @@ static int refuse_time(struct archive *archive,
                        at, before, after);
     } else {
         (void)snprintf(archive->error, sizeof archive->error,
-                       "%s is %s of the archive; the nearest time that can be restored is %s", at,
+                       "%s is %s of %s; the nearest time that can be restored is %s", at,
                        before_ms != 0 ? "after the end" : "before the start",
+                       query->span == ARCHIVE_ANY_SPAN ? "the archive" : "that span",
                        before_ms != 0 ? before : after);
     }
     return Q_ENOTFOUND;
 }
 
-static struct archive_plan plan_in_span(const struct catalog *catalog,
-                                        const struct catalog_span *span,
-                                        uint64_t at_ms)
+static void find_next_base(const struct catalog *catalog, struct archive_plan *plan)
 {
-    const struct catalog_base *full = catalog_base_at(catalog, span, at_ms, true);
-    const struct catalog_base *last = catalog_base_at(catalog, span, at_ms, false);
-    Q_CHECK(full != NULL && last != NULL);
-    struct archive_plan plan = {.at_ms = at_ms,
-                                .leaderless_ms = last->time_ms,
-                                .complete_ms = span->complete_ms,
-                                .first_segment = full->start.segment,
-                                .end_segment = span->end_segment};
-    (void)archive_base_folder(full->number, plan.base);
-    (void)archive_base_folder(last->number, plan.leaderless_base);
-    return plan;
+    for (size_t i = 0; i < catalog->base_count && plan->next_base_ms == 0; i++) {
+        const struct catalog_base *base = &catalog->bases[i];
+        if (base->is_full && base->number > plan->base_number && base->time_ms > plan->at_ms &&
+            base->time_ms <= catalog_find_span(catalog, base->span)->complete_ms) {
+            plan->next_base_ms = base->time_ms;
+            plan->next_base_span = base->span;
+        }
+    }
+}
+
+static int plan_in_span(struct archive *archive,
+                        const struct catalog_span *span,
+                        const struct archive_query *query,
+                        struct archive_plan *out_plan)
+{
+    const struct catalog *catalog = &archive->catalog;
+    struct catalog older = *catalog; /* A view with fewer bases. */
+    while (query->below_base != 0 && older.base_count > 0 &&
+           older.bases[older.base_count - 1].number >= query->below_base) {
+        older.base_count--;
+    }
+    const struct catalog_base *full = catalog_base_at(&older, span, query->at_ms, true);
+    const struct catalog_base *last = catalog_base_at(catalog, span, query->at_ms, false);
+    if (full == NULL) {
+        (void)snprintf(archive->error, sizeof archive->error, "span %" PRIu64 " has no older base",
+                       span->number);
+        return Q_ENOTFOUND;
+    }
+    Q_CHECK(last != NULL);
+    *out_plan = (struct archive_plan){.at_ms = query->at_ms,
+                                      .leaderless_ms = last->time_ms,
+                                      .complete_ms = span->complete_ms,
+                                      .first_segment = full->start.segment,
+                                      .end_segment = span->end_segment,
+                                      .span = span->number,
+                                      .base_number = full->number,
+                                      .base_ms = full->time_ms};
+    (void)archive_base_folder(full->number, out_plan->base);
+    (void)archive_base_folder(last->number, out_plan->leaderless_base);
+    find_next_base(catalog, out_plan);
+    return Q_OK;
+}
+
+static int refuse_overlap(struct archive *archive, uint64_t at_ms)
+{
+    const struct catalog *catalog = &archive->catalog;
+    char from[ARCHIVE_TIME_SIZE];
+    char to[ARCHIVE_TIME_SIZE];
+    (void)snprintf(archive->error, sizeof archive->error,
+                   "%s is in several spans of the archive, because time went back; "
+                   "`quorate backup --list` says why each began. Choose one",
+                   archive_time_text(at_ms, from));
+    const char *separator = ":";
+    for (size_t i = 0; i < catalog->span_count; i++) {
+        struct catalog_range range;
+        if (catalog_range_of(catalog, &catalog->spans[i], &range) && range.from_ms <= at_ms &&
+            at_ms <= range.to_ms) {
+            const size_t used = strlen(archive->error);
+            (void)snprintf(archive->error + used, sizeof archive->error - used,
+                           "%s --span %" PRIu64 " (%s to %s)", separator, catalog->spans[i].number,
+                           archive_time_text(range.from_ms, from),
+                           archive_time_text(range.to_ms, to));
+            separator = ", or the later";
+        }
+    }
+    return Q_EINVAL;
+}
+
+int archive_plan_query(struct archive *archive,
+                       const struct archive_query *query,
+                       struct archive_plan *out_plan)
+{
+    const struct catalog *catalog = &archive->catalog;
+    const struct catalog_span *found = NULL;
+    uint64_t before_ms = 0;
+    uint64_t after_ms = 0;
+    for (size_t i = catalog->span_count; i > 0; i--) {
+        const struct catalog_span *span = &catalog->spans[i - 1];
+        struct catalog_range range;
+        if ((query->span != ARCHIVE_ANY_SPAN && query->span != span->number) ||
+            !catalog_range_of(catalog, span, &range)) {
+            continue;
+        }
+        if (query->at_ms == ARCHIVE_LATEST) {
+            const struct archive_query latest = {range.to_ms, span->number, query->below_base};
+            return plan_in_span(archive, span, &latest, out_plan);
+        }
+        if (query->at_ms < range.from_ms) {
+            after_ms = after_ms == 0 || range.from_ms < after_ms ? range.from_ms : after_ms;
+        } else if (query->at_ms > range.to_ms) {
+            before_ms = range.to_ms > before_ms ? range.to_ms : before_ms;
+        } else if (found != NULL) {
+            return refuse_overlap(archive, query->at_ms);
+        } else {
+            found = span;
+        }
+    }
+    if (found != NULL) {
+        return plan_in_span(archive, found, query, out_plan);
+    }
+    if (query->span != ARCHIVE_ANY_SPAN && before_ms == 0 && after_ms == 0) {
+        (void)snprintf(archive->error, sizeof archive->error,
+                       "the archive has no span %" PRIu64
+                       " that can be restored: see `quorate backup --list`",
+                       query->span);
+        return Q_ENOTFOUND;
+    }
+    return refuse_time(archive, query, before_ms, after_ms);
 }
 
 int archive_plan(struct archive *archive, uint64_t at_ms, struct archive_plan *out_plan)
 {
-    const struct catalog *catalog = &archive->catalog;
-    uint64_t before_ms = 0;
-    uint64_t after_ms = 0;
-    at_ms = at_ms == ARCHIVE_LATEST ? catalog_latest_ms(catalog) : at_ms;
-    for (size_t i = catalog->span_count; i > 0; i--) {
-        struct catalog_range range;
-        if (!catalog_range_of(catalog, &catalog->spans[i - 1], &range)) {
-            continue;
-        }
-        if (at_ms < range.from_ms) {
-            after_ms = range.from_ms;
-        } else if (at_ms > range.to_ms) {
-            before_ms = range.to_ms > before_ms ? range.to_ms : before_ms;
-        } else {
-            *out_plan = plan_in_span(catalog, &catalog->spans[i - 1], at_ms);
-            return Q_OK;
-        }
-    }
-    return refuse_time(archive, at_ms, before_ms, after_ms);
+    return archive_plan_query(
+        archive, &(struct archive_query){.at_ms = at_ms, .span = ARCHIVE_ANY_SPAN}, out_plan);
 }

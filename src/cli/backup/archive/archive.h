@@ -14,6 +14,7 @@
 #define ARCHIVE_FOLDER_SIZE 32
 #define ARCHIVE_TIME_SIZE   32
 #define ARCHIVE_LATEST      UINT64_MAX /* As a time: the last one that can be restored. */
+#define ARCHIVE_ANY_SPAN    UINT64_MAX
 
 struct archive;
 struct archive_cursor;
@@ -25,6 +26,8 @@ bool archive_exists(struct object_store *store);
 struct archive *archive_open(struct object_store *store, char error[ARCHIVE_ERROR_SIZE]);
 void archive_close(struct archive *archive);
 const char *archive_error(const struct archive *archive);
+/* NULL, or a sentence that says why the archive may once have gone on beyond its present end. */
+const char *archive_end_warning(const struct archive *archive);
 
 /* Writes "2026-12-30T13:31:00.123Z", and returns `out`. */
 const char *archive_time_text(uint64_t time_ms, char out[ARCHIVE_TIME_SIZE]);
@@ -41,9 +44,28 @@ struct archive_plan {
     uint64_t complete_ms; /* The last time before the next gap. */
     uint64_t first_segment;
     uint64_t end_segment; /* Behind the last one before the next gap. */
+    uint64_t span;
+    uint64_t base_number; /* Of `base`. */
+    uint64_t base_ms;     /* The first time that `base` restores. */
+    /* The first time after `at_ms` that a later full base restores, and its span; 0 = none. That
+     * time needs neither `base` nor a segment before the later base. */
+    uint64_t next_base_ms;
+    uint64_t next_base_span;
 };
 
-/* Q_ENOTFOUND: the time cannot be restored, and the error names the nearest ones that can. */
+struct archive_query {
+    uint64_t at_ms;
+    uint64_t span; /* As in the listing, or ARCHIVE_ANY_SPAN. */
+    /* Only full bases with a lower number are used; 0 = any. */
+    uint64_t below_base;
+};
+
+/* Q_ENOTFOUND: the time cannot be restored, and the error names the nearest ones that can; or there
+ * is no such span or older base. Q_EINVAL: several spans contain the time; the error lists them. */
+int archive_plan_query(struct archive *archive,
+                       const struct archive_query *query,
+                       struct archive_plan *out_plan);
+/* The same for any span and any base. */
 int archive_plan(struct archive *archive, uint64_t at_ms, struct archive_plan *out_plan);
 
 /* A committed entry of the log of a shard, or of group 0. */

@@ -126,6 +126,9 @@ static bool read_logs(struct archiver *archiver)
         archiver_record_gap(archiver, log_tracker_gap(archiver->tracker));
         return false;
     }
+    if (archiver_check_time(archiver)) {
+        return false;
+    }
     archiver->has_advanced = log_tracker_complete_ms(archiver->tracker) != before_ms;
     note_progress(archiver, result == Q_OK);
     return result == Q_OK && log_tracker_has_more(archiver->tracker);

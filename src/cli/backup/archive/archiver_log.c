@@ -7,6 +7,8 @@
 #include <inttypes.h>
 
 #define CLOCK_WARNING_MS 5000
+/* The nodes' cluster times differ by less, and a shard ignores a smaller step too. */
+#define STEP_BACK_MS 1000
 
 static void add_event(struct archiver *archiver, struct catalog_event event)
 {
@@ -136,8 +138,24 @@ void archiver_record_gap(struct archiver *archiver, const char *reason)
     log_tracker_free(archiver->tracker);
     archiver->tracker = NULL;
     archiver->has_announced_range = false;
+    archiver->last_read_ms = 0;
+    archiver->replaced_ms = 0;
     if (archiver->job != NULL) {
         archive_job_cancel(archiver->job);
     }
     (void)archiver_commit(archiver); /* The caller looks at has_failed. */
+}
+
+bool archiver_check_time(struct archiver *archiver)
+{
+    const uint64_t now_ms = log_tracker_complete_ms(archiver->tracker);
+    const uint64_t archived_ms = catalog_last_span(archiver->catalog)->complete_ms;
+    if (now_ms == 0 || now_ms + STEP_BACK_MS >= archived_ms) {
+        return false;
+    }
+    char reason[CATALOG_REASON_SIZE];
+    (void)snprintf(reason, sizeof reason, "the cluster's clock went back by %" PRIu64 " s",
+                   (archived_ms - now_ms + 500) / 1000);
+    archiver_record_gap(archiver, reason);
+    return true;
 }

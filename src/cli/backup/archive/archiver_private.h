@@ -63,6 +63,8 @@ void archiver_start_tracker(struct archiver *archiver);
 /* Commits all that the tracker has delivered. False as above. */
 bool archiver_commit(struct archiver *archiver);
 void archiver_record_gap(struct archiver *archiver, const char *reason);
+/* Ends the span if the cluster's time is now before its last watermark. True if it did. */
+bool archiver_check_time(struct archiver *archiver);
 
 /* archiver_jobs.c */
 

@@ -11,7 +11,7 @@ static void add_span(struct catalog *catalog, const struct catalog_span *span)
     catalog->spans[catalog->span_count++] = *span;
 }
 
-static const struct catalog_span *find_span(const struct catalog *catalog, uint64_t number)
+const struct catalog_span *catalog_find_span(const struct catalog *catalog, uint64_t number)
 {
     for (size_t i = 0; i < catalog->span_count; i++) {
         if (catalog->spans[i].number == number) {
@@ -23,7 +23,8 @@ static const struct catalog_span *find_span(const struct catalog *catalog, uint6
 
 void catalog_init(struct catalog *catalog, uint64_t archive_id, uint64_t cluster_id)
 {
-    *catalog = (struct catalog){.archive_id = archive_id, .cluster_id = cluster_id, .next_base = 1};
+    *catalog = (struct catalog){
+        .format = 1, .archive_id = archive_id, .cluster_id = cluster_id, .next_base = 1};
     add_span(catalog, &(struct catalog_span){0});
 }
 
@@ -88,7 +89,7 @@ static void read_base(struct reader *r, struct catalog *catalog)
     base.rows_size = read_u64(r);
     base.cluster_size = read_u64(r);
     read_position(r, &base.start);
-    const struct catalog_span *span = find_span(catalog, base.span);
+    const struct catalog_span *span = catalog_find_span(catalog, base.span);
     const struct catalog_base *last =
         catalog->base_count > 0 ? &catalog->bases[catalog->base_count - 1] : NULL;
     const bool is_in_order = last == NULL ? base.is_full
@@ -137,7 +138,7 @@ void catalog_write(struct buf *out, const struct catalog *catalog)
 bool catalog_read(struct bytes in, struct catalog *out_catalog)
 {
     struct reader r = reader_of(in);
-    struct catalog catalog = {.archive_id = read_u64(&r)};
+    struct catalog catalog = {.format = 1, .archive_id = read_u64(&r)};
     catalog.cluster_id = read_u64(&r);
     read_position(&r, &catalog.end);
     catalog.next_base = read_u64(&r);
@@ -188,6 +189,12 @@ bool catalog_event_read(struct reader *r, struct catalog_event *out_event)
     return !r->failed && kind == out_event->kind;
 }
 
+/* A marker is stored as a flush at time 0, which every reader of format 1 leaves unlisted. */
+bool catalog_event_is_marker(const struct catalog_event *event)
+{
+    return event->time_ms == 0;
+}
+
 /* ---- spans and bases ---- */
 
 struct catalog_span *catalog_last_span(const struct catalog *catalog)
@@ -206,6 +213,8 @@ void catalog_end_span(struct catalog *catalog, const char *reason)
         catalog->span_count--;
     }
     add_span(catalog, &next);
+    catalog_event_write(&catalog->events, &(struct catalog_event){.kind = CATALOG_FLUSH,
+                                                                  .group = (group_id)next.number});
     buf_clear(&catalog->map);
     buf_clear(&catalog->positions);
 }

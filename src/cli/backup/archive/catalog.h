@@ -49,6 +49,7 @@ struct catalog_event {
 
 /* Owns its arrays and buffers. */
 struct catalog {
+    unsigned format; /* In which the archive is continued: 1 or 2. */
     uint64_t archive_id;
     uint64_t cluster_id;
     struct catalog_position end;
@@ -81,7 +82,12 @@ void catalog_copy(struct catalog *to, const struct catalog *from);
 void catalog_event_write(struct buf *out, const struct catalog_event *event);
 bool catalog_event_read(struct reader *r, struct catalog_event *out_event);
 
+/* The events after a marker belong to the span whose number is in `group`, or to a later one. */
+bool catalog_event_is_marker(const struct catalog_event *event);
+
 struct catalog_span *catalog_last_span(const struct catalog *catalog);
+/* NULL if there is none. The span of a base always exists. */
+const struct catalog_span *catalog_find_span(const struct catalog *catalog, uint64_t number);
 /* Records a gap, and begins a new span. A span without a base is forgotten. */
 void catalog_end_span(struct catalog *catalog, const char *reason);
 void catalog_add_base(struct catalog *catalog, const struct catalog_base *base);

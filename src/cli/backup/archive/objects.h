@@ -20,6 +20,7 @@ struct archive {
     struct object_store *store; /* Borrowed. */
     struct catalog catalog;
     char error[ARCHIVE_ERROR_SIZE];
+    char end_warning[ARCHIVE_ERROR_SIZE]; /* Empty = none. */
 };
 
 /* All four return `out`. Names sort by their numbers. */
