@@ -6,6 +6,7 @@
 #include "core/cluster/change/change.h"
 #include "core/cluster/epoch.h"
 #include "core/hlc/hlc.h"
+#include "db/archive/fork_check.h"
 #include "db/map_buf.h"
 #include "db/request.h"
 
@@ -50,6 +51,7 @@ struct tracked {
     uint64_t silent_at_ms; /* When a node last failed to answer meanwhile. */
     uint32_t missing_rounds;
     struct search search;
+    struct fork_check fork;
 };
 
 struct log_tracker {
@@ -91,6 +93,26 @@ static void note_gap(struct log_tracker *tracker, const struct tracked *tracked,
     tracker->gap_group = tracked->position.group;
     (void)snprintf(tracker->gap, sizeof tracker->gap, "the log of shard %u after entry %llu %s",
                    tracked->position.group, (unsigned long long)tracked->position.index, why);
+}
+
+static void note_fork(struct log_tracker *tracker, const struct tracked *tracked)
+{
+    tracker->gap_group = tracked->position.group;
+    (void)snprintf(tracker->gap, sizeof tracker->gap,
+                   "the history forked: shard %u no longer has the archived entry %llu, as after "
+                   "a return to disk snapshots",
+                   tracked->position.group, (unsigned long long)tracked->position.index);
+}
+
+/* NULL if the group is not followed. */
+static struct tracked *find_group(struct log_tracker *tracker, group_id group)
+{
+    size_t low = 0;
+    for (size_t high = tracker->count; low + 1 < high;) {
+        const size_t middle = low + (high - low) / 2;
+        *(tracker->groups[middle].position.group <= group ? &low : &high) = middle;
+    }
+    return tracker->groups[low].position.group == group ? &tracker->groups[low] : NULL;
 }
 
 /* Tracks the Raft shards from `first` on, after `index`. None of them took a write before it was
@@ -193,6 +215,9 @@ static void deliver(struct log_tracker *tracker, size_t place, const struct log_
         }
         tracker->groups[place].position.index++;
         tracker->groups[place].position.term = entry.term;
+        if (tracker->groups[place].position.index + 1 >= position.index + section->count) {
+            fork_check_note(&tracker->groups[place].fork, &entry); /* It needs the last two. */
+        }
     }
     tracker->groups[place].search.has_advanced = true;
 }
@@ -230,7 +255,7 @@ static void hear_leader(struct log_tracker *tracker,
     tracked->search.has_leader = true;
     tracked->search.leader_lacks_next = section->problem == LOG_PROBLEM_GONE;
     if (section->problem == LOG_PROBLEM_DIVERGED) {
-        note_gap(tracker, tracked, "was replaced by another history");
+        note_fork(tracker, tracked);
     } else if (tracked->mark_index == 0) {
         /* An older mark stays, or an archiver that is always behind would never reach one. */
         tracked->mark_index = section->end_index;
@@ -303,6 +328,20 @@ static void take_section(struct log_tracker *tracker,
     const bool leads = section->source == LOG_SOURCE_LEADER && section->problem == LOG_PROBLEM_NONE;
     tracker->has_more |= has_more;
     set_source(tracker, tracked, leads || has_more ? tracker->head.node : NODE_NONE);
+}
+
+static void check_section(struct log_tracker *tracker, size_t place, struct log_section *section)
+{
+    struct tracked *tracked = &tracker->groups[place];
+    switch (fork_check_judge(&tracked->fork, &tracked->position, &tracker->head,
+                             tracker->node_place, section)) {
+    case FORK_NONE: take_section(tracker, place, section); break;
+    case FORK_ASK_AGAIN:
+        tracker->has_more = true;
+        tracked->search.has_leader |= section->source == LOG_SOURCE_LEADER;
+        break;
+    case FORK_FOUND: note_fork(tracker, tracked); break;
+    }
 }
 
 static bool read_head(struct log_tracker *tracker, struct reader *r)
@@ -455,6 +494,27 @@ struct log_tracker *log_tracker_resume(const struct log_sink *sink,
     return tracker;
 }
 
+void log_tracker_recall(struct log_tracker *tracker,
+                        group_id group,
+                        raft_index index,
+                        const struct raft_entry *entry)
+{
+    struct tracked *tracked = find_group(tracker, group);
+    if (tracked != NULL && index + 1 == tracked->position.index) {
+        tracked->fork.term_before = entry->term;
+    } else if (tracked != NULL && index == tracked->position.index) {
+        tracked->fork.term = tracked->fork.term_before;
+        fork_check_note(&tracked->fork, entry);
+    }
+}
+
+void log_tracker_recall_base(struct log_tracker *tracker, uint64_t time_ms)
+{
+    for (size_t i = 1; i < tracker->count; i++) {
+        tracker->groups[i].fork.latest_ms = time_ms;
+    }
+}
+
 void log_tracker_free(struct log_tracker *tracker)
 {
     if (tracker != NULL) {
@@ -527,6 +587,11 @@ void log_tracker_save_positions(const struct log_tracker *tracker, struct buf *o
 void log_tracker_begin_round(struct log_tracker *tracker, const node_id *nodes, size_t count)
 {
     Q_CHECK(count <= CLUSTER_NODES_MAX);
+    for (size_t place = 0; place < count; place++) {
+        for (size_t i = 0; nodes[place] != tracker->nodes[place] && i < tracker->count; i++) {
+            fork_check_forget(&tracker->groups[i].fork, nodes[place], place);
+        }
+    }
     memcpy(tracker->nodes, nodes, count * sizeof *nodes);
     tracker->node_count = count;
     tracker->node_place = 0;
@@ -560,17 +625,21 @@ node_id log_tracker_next_request(struct log_tracker *tracker, struct buf *out)
         return NODE_NONE;
     }
     for (; tracker->node_place < tracker->node_count; tracker->node_place++) {
-        const size_t count = choose_groups(tracker, tracker->nodes[tracker->node_place]);
+        const node_id node = tracker->nodes[tracker->node_place];
+        const size_t count = choose_groups(tracker, node);
         if (count == 0) {
             continue;
         }
         begin_positions(tracker, count, out);
         for (size_t i = 0; i < tracker->count; i++) {
-            if (tracker->groups[i].is_asked) {
-                log_positions_add(out, &tracker->groups[i].position);
+            struct tracked *tracked = &tracker->groups[i];
+            if (tracked->is_asked) {
+                const struct archive_position asked =
+                    fork_check_ask(&tracked->fork, tracked->position, node, tracker->node_place);
+                log_positions_add(out, &asked);
             }
         }
-        return tracker->nodes[tracker->node_place];
+        return node;
     }
     end_round(tracker);
     return NODE_NONE;
@@ -589,8 +658,10 @@ bool log_tracker_receive(struct log_tracker *tracker, struct bytes page)
         is_valid = is_valid && log_section_read(&r, &section) &&
                    section.group == tracker->groups[i].position.group;
         if (is_valid) {
-            take_section(tracker, i, &section);
+            check_section(tracker, i, &section);
         } else {
+            fork_check_forget(&tracker->groups[i].fork, tracker->nodes[tracker->node_place],
+                              tracker->node_place);
             set_source(tracker, &tracker->groups[i], NODE_NONE);
         }
     }

@@ -39,6 +39,14 @@ struct log_tracker *log_tracker_new(const struct log_sink *sink);
 struct log_tracker *log_tracker_resume(const struct log_sink *sink,
                                        struct bytes map,
                                        struct bytes positions);
+/* After log_tracker_resume: the archive has this entry. Call it with the archive's last entries, in
+ * order. A group whose last entry is not among them is compared only by its term at first. */
+void log_tracker_recall(struct log_tracker *tracker,
+                        group_id group,
+                        raft_index index,
+                        const struct raft_entry *entry);
+/* Those were all entries since a base, which has no write after `time_ms`. */
+void log_tracker_recall_base(struct log_tracker *tracker, uint64_t time_ms);
 void log_tracker_free(struct log_tracker *tracker);
 
 /* Its version is 0 until group 0 has answered. */

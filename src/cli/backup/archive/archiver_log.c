@@ -1,6 +1,7 @@
 /* Stores what the log tracker delivers, and finds the flushes and drops in it. */
 #include "base/os/clock.h"
 #include "cli/backup/archive/archiver_private.h"
+#include "cli/backup/archive/recall.h"
 #include "cli/backup/archive/retention.h"
 #include "db/archive/entry_summary.h"
 
@@ -85,6 +86,9 @@ void archiver_start_tracker(struct archiver *archiver)
                          ": continue the archive with the release that wrote it");
         archiver->has_failed = true;
         return;
+    }
+    if (buf_size(&catalog->positions) > 0) {
+        archive_recall(archiver->writer.archive, archiver->tracker);
     }
     cluster_map_copy(archiver->map, log_tracker_map(archiver->tracker));
 }

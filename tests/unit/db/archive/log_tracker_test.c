@@ -2,6 +2,7 @@
 #include "base/os/heap.h"
 #include "base/prng.h"
 #include "core/cluster/epoch.h"
+#include "core/hlc/hlc.h"
 #include "db/archive/log_tracker.h"
 #include "db/map_buf.h"
 #include "db/request.h"
@@ -19,6 +20,7 @@ struct script {
     raft_index committed;
     raft_index last;
     bool is_diverged;
+    raft_index fork; /* Entries from here on have other stamps; 0 = none. */
 };
 
 struct rig {
@@ -27,6 +29,7 @@ struct rig {
     struct script nodes[NODE_COUNT + 1];
     uint64_t now_ms;
     raft_index delivered;
+    size_t served_count;   /* Entries of the shard, with those that were sent again. */
     struct buf root_entry; /* That group 0 serves, if any. */
     struct prng *damage;   /* Not NULL: pages are damaged. */
 };
@@ -39,9 +42,19 @@ static void on_entries(void *context, const struct log_batch *batch)
     rig->delivered += batch->count;
 }
 
-/* Sends one entry at a time. */
-static void write_shard(const struct script *node, struct archive_position at, struct buf *page)
+static struct raft_entry entry_at(const struct script *node, raft_index index)
 {
+    const bool is_forked = node->fork > 0 && index >= node->fork;
+    return (struct raft_entry){.term = 1,
+                               .hlc = hlc_from_ms(index + (is_forked ? 1000 : 0)),
+                               .kind = RAFT_ENTRY_COMMAND,
+                               .payload = bytes_of_text("x")};
+}
+
+/* Sends one new entry at a time. */
+static void write_shard(struct rig *rig, node_id id, struct archive_position at, struct buf *page)
+{
+    const struct script *node = &rig->nodes[id];
     const raft_index last = at.is_final ? node->last : node->committed;
     struct log_section section = {
         .group = 1,
@@ -55,18 +68,37 @@ static void write_shard(const struct script *node, struct archive_position at, s
     if (node->is_diverged || at.index < node->first) {
         section.problem = node->is_diverged ? LOG_PROBLEM_DIVERGED : LOG_PROBLEM_GONE;
     } else if (at.index < last) {
-        log_entry_write(&data, &(struct raft_entry){.term = 1,
-                                                    .kind = RAFT_ENTRY_COMMAND,
-                                                    .payload = bytes_of_text("x")});
-        section.count = 1;
-        section.has_more = at.index + 1 < last;
+        do {
+            const struct raft_entry entry = entry_at(node, ++at.index);
+            log_entry_write(&data, &entry);
+            section.count++;
+        } while (at.index < last && at.index == rig->delivered);
+        section.has_more = at.index < last;
+        rig->served_count += section.count;
     }
     section.data = buf_bytes(&data);
     log_section_write(page, &section);
     buf_deinit(&data);
 }
 
-static void write_page(const struct rig *rig, node_id id, struct bytes request, struct buf *page)
+static void write_root(const struct rig *rig, struct archive_position at, struct buf *page)
+{
+    struct log_section section = {.source = LOG_SOURCE_LEADER, .end_index = 1, .end_term = 1};
+    struct buf data = {0};
+    if (at.index == LOG_INDEX_NOW) {
+        map_append(&data, rig->map, 0);
+    } else if (at.index == 0) {
+        log_entry_write(&data, &(struct raft_entry){.term = 1, .kind = RAFT_ENTRY_NOOP});
+        section.count++;
+    }
+    buf_append(&data, buf_bytes(&rig->root_entry));
+    section.count += buf_size(&rig->root_entry) > 0;
+    section.data = buf_bytes(&data);
+    log_section_write(page, &section);
+    buf_deinit(&data);
+}
+
+static void write_page(struct rig *rig, node_id id, struct bytes request, struct buf *page)
 {
     struct log_positions asked;
     REQUIRE(log_positions_read(request, &asked));
@@ -74,18 +106,10 @@ static void write_page(const struct rig *rig, node_id id, struct bytes request, 
         page, &(struct log_page_head){rig->map->cluster_id, id, rig->map->version, rig->now_ms});
     struct archive_position at;
     if (log_positions_find(&asked, 0, &at)) {
-        const struct bytes map = maps_delta(rig->map, 0);
-        log_section_write(page, &(struct log_section){.source = LOG_SOURCE_LEADER,
-                                                      .end_index = 1,
-                                                      .end_term = 1,
-                                                      .count = buf_size(&rig->root_entry) > 0,
-                                                      .data = at.index == LOG_INDEX_NOW
-                                                                  ? map
-                                                                  : buf_bytes(&rig->root_entry)});
-        maps_delta_free(map);
+        write_root(rig, at, page);
     }
     if (log_positions_find(&asked, 1, &at)) {
-        write_shard(&rig->nodes[id], at, page);
+        write_shard(rig, id, at, page);
     }
     if (rig->damage != NULL) {
         page->data[prng_below(rig->damage, buf_size(page))] = (uint8_t)prng_next(rig->damage);
@@ -186,6 +210,8 @@ TEST(another_history_is_a_gap_at_once)
     for (int kind = 0; kind < 3; kind++) {
         struct rig rig;
         begin(&rig);
+        rig.nodes[1].committed++;
+        run(&rig, 1);
         rig.nodes[1].is_diverged = kind == 0;
         rig.map->cluster_id += kind == 1;
         rig.map->version += (uint64_t)(kind == 2) << CLUSTER_EPOCH_SHIFT;
@@ -194,6 +220,94 @@ TEST(another_history_is_a_gap_at_once)
         EXPECT(!log_tracker_is_outdated(rig.tracker));
         end(&rig);
     }
+}
+
+static void expect_fork(struct rig *rig)
+{
+    const raft_index delivered = rig->delivered;
+    run(rig, 3);
+    const char *gap = log_tracker_gap(rig->tracker);
+    REQUIRE(gap != NULL && strstr(gap, "forked") != NULL && rig->delivered == delivered);
+}
+
+TEST(a_reverted_log_is_a_fork_whatever_its_length_and_whoever_serves_it)
+{
+    for (int variant = 0; variant < 16; variant++) {
+        const bool is_idle = (variant & 4) != 0;
+        const bool has_leader = (variant & 8) == 0 || variant % 4 < 2;
+        struct rig rig;
+        begin(&rig);
+        rig.nodes[1].committed = 15;
+        run(&rig, is_idle ? 30 : 5);
+        REQUIRE(rig.delivered == 15);
+        rig.now_ms += variant % 4 == 2 ? 10000 : 0; /* An equally long log needs a pause. */
+        const raft_index lengths[] = {12, 14, 15, 40};
+        rig.nodes[1] =
+            (struct script){.source = has_leader ? LOG_SOURCE_LEADER : LOG_SOURCE_REPLICA,
+                            .committed = lengths[variant % 4],
+                            .fork = 12};
+        const uint64_t complete_ms = log_tracker_complete_ms(rig.tracker);
+        expect_fork(&rig);
+        EXPECT(log_tracker_complete_ms(rig.tracker) == complete_ms);
+        end(&rig);
+    }
+}
+
+TEST(a_resumed_tracker_finds_a_fork_by_its_last_entry_or_by_the_time_of_its_base)
+{
+    for (int variant = 0; variant < 4; variant++) {
+        struct rig rig;
+        begin(&rig);
+        struct buf map = {0};
+        struct buf positions = {0};
+        log_tracker_save_map(rig.tracker, &map);
+        log_tracker_save_positions(rig.tracker, &positions);
+        log_tracker_free(rig.tracker);
+        rig.tracker =
+            log_tracker_resume(&(struct log_sink){.context = &rig, .on_entries = on_entries},
+                               buf_bytes(&map), buf_bytes(&positions));
+        const struct raft_entry last = entry_at(&rig.nodes[1], START);
+        if (variant % 2 == 0) {
+            log_tracker_recall(rig.tracker, 1, START, &last);
+        } else {
+            log_tracker_recall_base(rig.tracker, hlc_to_ms(last.hlc));
+        }
+        rig.nodes[1].committed = START + 2;
+        if (variant < 2) {
+            rig.nodes[1].fork = START;
+            expect_fork(&rig);
+        } else {
+            run(&rig, 3);
+            EXPECT(rig.delivered == START + 2 && is_complete(&rig));
+        }
+        buf_deinit(&map);
+        buf_deinit(&positions);
+        end(&rig);
+    }
+}
+
+TEST(neither_an_idle_shard_nor_a_backlog_is_read_twice)
+{
+    struct rig rig;
+    begin(&rig);
+    run(&rig, 100);
+    EXPECT(rig.served_count <= 8 && is_complete(&rig));
+    rig.served_count = 0;
+    rig.nodes[1].committed += 50;
+    run(&rig, 51);
+    EXPECT(rig.delivered == START + 50 && rig.served_count == 52);
+    end(&rig);
+}
+
+TEST(a_node_that_has_discarded_the_last_entry_still_serves_the_next)
+{
+    struct rig rig;
+    begin(&rig);
+    rig.nodes[1].first = START;
+    rig.nodes[1].committed++;
+    run(&rig, 2);
+    EXPECT(rig.delivered == START + 1 && is_complete(&rig));
+    end(&rig);
 }
 
 TEST(an_unknown_change_of_the_map_needs_a_newer_release)
@@ -300,6 +414,10 @@ TEST_MAIN(CASE(a_follower_serves_what_the_leader_lacks_but_gives_no_watermark),
           CASE(the_watermark_advances_although_the_archiver_is_always_behind),
           CASE(a_gap_waits_for_a_node_that_is_down_but_not_for_ever),
           CASE(another_history_is_a_gap_at_once),
+          CASE(a_reverted_log_is_a_fork_whatever_its_length_and_whoever_serves_it),
+          CASE(a_resumed_tracker_finds_a_fork_by_its_last_entry_or_by_the_time_of_its_base),
+          CASE(neither_an_idle_shard_nor_a_backlog_is_read_twice),
+          CASE(a_node_that_has_discarded_the_last_entry_still_serves_the_next),
           CASE(an_unknown_change_of_the_map_needs_a_newer_release),
           CASE(a_removed_shard_ends_with_the_longest_log_of_a_majority),
           CASE(empty_logs_end_a_removed_shard_only_as_a_majority),
