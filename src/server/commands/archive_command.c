@@ -2,6 +2,7 @@
 
 #include "cli/backup/archive/archiver.h"
 #include "cli/backup/archive/inspect.h"
+#include "cli/backup/archive/writer.h"
 #include "server/commands/commands.h"
 #include "server/commands/storage_options.h"
 
@@ -9,7 +10,8 @@
 
 static int mode_count(const struct options *options)
 {
-    return (int)options_switch(options, "follow") + (int)options_switch(options, "list") +
+    return (int)options_switch(options, "rebuild-catalog") +
+           (int)options_switch(options, "follow") + (int)options_switch(options, "list") +
            (int)options_switch(options, "retire");
 }
 
@@ -28,8 +30,8 @@ static bool check_flags(const struct options *options, const struct cluster_clie
     }
     if (mode_count(options) > 1 || options_switch(options, "verify") ||
         options_is_set(options, "keep") || options_is_set(options, "since")) {
-        cluster_complain(
-            client, "give only one of --follow, --list, --retire, --since, --keep and --verify");
+        cluster_complain(client, "give only one of --follow, --list, --rebuild-catalog, --retire, "
+                                 "--since, --keep and --verify");
         return false;
     }
     if (options_is_set(options, "keyspace") || options_switch(options, "no-users")) {
@@ -68,6 +70,12 @@ static enum cli_exit run_on_store(const struct options *options,
     const struct cluster_client *client = &request->client;
     if (options_switch(options, "list") || options_switch(options, "verify")) {
         return inspect(options, client, store);
+    }
+    if (options_switch(options, "rebuild-catalog")) {
+        char message[ARCHIVE_ERROR_SIZE];
+        const bool is_sound = archive_rebuild_catalog(store, message);
+        cluster_complain(client, "%s", message);
+        return is_sound ? CLI_OK : CLI_ERROR;
     }
     if (mode_count(options) == 0) {
         cluster_complain(client,

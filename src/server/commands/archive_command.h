@@ -22,6 +22,8 @@
      1, ARCHIVE_SECONDS_MAX, NULL},                                                                \
     {"list", OPTION_SWITCH, false, "false",                                                        \
      "only show which times the archive in DIR can restore, and each flush and drop", 0, 0, NULL}, \
+    {"rebuild-catalog", OPTION_SWITCH, false, "false",                                             \
+     "only replace the damaged or missing catalog of the archive in DIR", 0, 0, NULL},             \
     {"retire", OPTION_SWITCH, false, "false",                                                      \
      "only tell the cluster that the archive in DIR will not be continued", 0, 0, NULL}
 /* clang-format on */

@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/os/heap.h"
-#include "cli/backup/archive/objects.h"
+#include "cli/backup/archive/chain.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -30,13 +30,8 @@ bool archive_exists(struct object_store *store)
 struct archive *archive_open(struct object_store *store, char error[ARCHIVE_ERROR_SIZE])
 {
     struct archive *archive = heap_alloc(sizeof *archive);
-    struct buf body = {0};
     archive->store = store;
-    int result = archive_get(archive, ENVELOPE_CATALOG, 0, &body);
-    if (result == Q_OK && !catalog_read(buf_bytes(&body), &archive->catalog)) {
-        result = archive_decode_result(archive, ARCHIVE_CATALOG, Q_ECORRUPT);
-    }
-    buf_deinit(&body);
+    const int result = chain_load(archive);
     if (result == Q_OK) {
         return archive;
     }
@@ -156,6 +151,16 @@ static int plan_in_span(struct archive *archive,
     return Q_OK;
 }
 
+/* The latest time is unknown, and an earlier one is not what was asked for. */
+static int refuse_latest(struct archive *archive, uint64_t readable_ms)
+{
+    char time[ARCHIVE_TIME_SIZE];
+    (void)snprintf(archive->error, sizeof archive->error,
+                   "%.1100s; the nearest time that can be restored is %s", archive->end_warning,
+                   archive_time_text(readable_ms, time));
+    return Q_ENOTFOUND;
+}
+
 static int refuse_overlap(struct archive *archive, uint64_t at_ms)
 {
     const struct catalog *catalog = &archive->catalog;
@@ -195,6 +200,9 @@ int archive_plan_query(struct archive *archive,
         if ((query->span != ARCHIVE_ANY_SPAN && query->span != span->number) ||
             !catalog_range_of(catalog, span, &range)) {
             continue;
+        }
+        if (query->at_ms == ARCHIVE_LATEST && archive->has_lost_end) {
+            return refuse_latest(archive, range.to_ms);
         }
         if (query->at_ms == ARCHIVE_LATEST) {
             const struct archive_query latest = {range.to_ms, span->number, query->below_base};

@@ -13,10 +13,12 @@
 
 /* Between rounds of requests, and between commits. */
 #define ROUND_MS 1000
-/* Between the commits of an idle cluster, which mostly advance the watermark. */
-#define IDLE_COMMIT_MS 3000
-#define HOLD_MS        2000
-#define STALL_MS       10000
+/* An idle cluster's commits only advance the watermark. They are a quarter of the idle time apart,
+ * within these limits. */
+#define IDLE_COMMIT_MS_MIN 3000
+#define IDLE_COMMIT_MS_MAX 20000
+#define HOLD_MS            2000
+#define STALL_MS           10000
 /* At a stop: for the rest of the logs, and again for a job. */
 #define STOP_MS  5000
 #define SLICE_MS 50
@@ -134,11 +136,21 @@ static bool read_logs(struct archiver *archiver)
     return result == Q_OK && log_tracker_has_more(archiver->tracker);
 }
 
+static uint64_t idle_interval_ms(const struct archiver *archiver)
+{
+    if (archiver->committed_at_ms <= archiver->changed_at_ms + IDLE_COMMIT_MS_MIN) {
+        return 0;
+    }
+    const uint64_t quarter_ms = (archiver->committed_at_ms - archiver->changed_at_ms) / 4;
+    return quarter_ms < IDLE_COMMIT_MS_MIN   ? IDLE_COMMIT_MS_MIN
+           : quarter_ms < IDLE_COMMIT_MS_MAX ? quarter_ms
+                                             : IDLE_COMMIT_MS_MAX;
+}
+
 static bool is_commit_due(const struct archiver *archiver, bool has_more)
 {
     const uint64_t now_ms = clock_monotonic_ms();
-    const bool is_idle = archiver->committed_at_ms > archiver->changed_at_ms + IDLE_COMMIT_MS;
-    const uint64_t interval_ms = has_more ? ROUND_MS : is_idle ? IDLE_COMMIT_MS : 0;
+    const uint64_t interval_ms = has_more ? ROUND_MS : idle_interval_ms(archiver);
     return now_ms >= archiver->committed_at_ms + interval_ms;
 }
 
@@ -164,13 +176,13 @@ static void follow(struct archiver *archiver)
         const bool has_more = read_logs(archiver);
         archiver_finish_job(archiver);
         if (is_commit_due(archiver, has_more) && archiver_commit(archiver)) {
-            if (clock_monotonic_ms() >= archiver->hold_at_ms) {
-                (void)hold_log(archiver); /* The next report replaces it. */
-            }
             announce_range(archiver);
         }
         if (archiver->has_failed) {
             return;
+        }
+        if (clock_monotonic_ms() >= archiver->hold_at_ms) {
+            (void)hold_log(archiver); /* The next report replaces it. */
         }
         if (archiver->has_new_map && archiver->has_advanced) {
             archiver->has_new_map = false;
@@ -197,6 +209,7 @@ static void stop(struct archiver *archiver)
          has_more && !archiver->has_failed && clock_monotonic_ms() < end_ms;) {
         has_more = read_logs(archiver);
     }
+    archiver->writer.wants_catalog = true; /* It proves the end. */
     if (!archiver_commit(archiver)) {
         return;
     }
@@ -233,6 +246,10 @@ static bool open_archiver(struct archiver *archiver,
         cluster_complain(archiver->client, "%s", error);
         return false;
     }
+    if (archive_end_warning(archiver->writer.archive) != NULL) {
+        cluster_complain(archiver->client, "warning: %s; continuing from what is there",
+                         archive_end_warning(archiver->writer.archive));
+    }
     archiver->catalog = &archiver->writer.archive->catalog;
     (void)snprintf(archiver->name, sizeof archiver->name, "%016" PRIx64,
                    archiver->catalog->archive_id);
@@ -244,6 +261,8 @@ static void close_archiver(struct archiver *archiver)
 {
     log_tracker_free(archiver->tracker);
     heap_free(archiver->map);
+    buf_deinit(&archiver->flushes);
+    event_names_deinit(&archiver->names);
     heap_free(archiver->arguments);
     archive_writer_close(&archiver->writer);
     cut_client_deinit(&archiver->cuts);
@@ -263,6 +282,7 @@ enum cli_exit archiver_run(const struct backup_request *request,
     archiver.arguments = heap_alloc_raw(REQUEST_ARGS_MAX * sizeof *archiver.arguments);
     archiver.advanced_at_ms = clock_monotonic_ms();
     archiver.changed_at_ms = archiver.advanced_at_ms;
+    archiver.cataloged_at_ms = archiver.advanced_at_ms;
     watch_signals();
     cluster_complain(archiver.client, "%s archive %s in %s",
                      archiver.catalog->base_count > 0 ? "resuming" : "taking the first base of",
@@ -276,26 +296,4 @@ enum cli_exit archiver_run(const struct backup_request *request,
     }
     close_archiver(&archiver);
     return code;
-}
-
-enum cli_exit archiver_retire(const struct backup_request *request, struct object_store *store)
-{
-    char error[ARCHIVE_ERROR_SIZE];
-    struct archive *existing = archive_open(store, error);
-    if (existing == NULL) {
-        cluster_complain(&request->client, "%s", error);
-        return CLI_ERROR;
-    }
-    archive_close(existing);
-    struct archiver archiver;
-    const int result =
-        open_archiver(&archiver, request, store) ? log_client_release(&archiver.log) : Q_EINVAL;
-    if (result == Q_OK) {
-        cluster_complain(archiver.client, "archive %s is retired, and can still be restored",
-                         archiver.name);
-    } else if (result != Q_EINVAL) {
-        cluster_complain(archiver.client, "the cluster has not answered: repeat the command");
-    }
-    close_archiver(&archiver);
-    return result == Q_OK ? CLI_OK : CLI_ERROR;
 }

@@ -11,12 +11,25 @@
 /* The nodes' cluster times differ by less, and a shard ignores a smaller step too. */
 #define STEP_BACK_MS 1000
 
+/* A numbered catalog follows a change within about this time. */
+#define CATALOG_MS 60000
+
 static void add_event(struct archiver *archiver, struct catalog_event event)
 {
-    const struct cluster_keyspace *keyspace = cluster_map_keyspace(archiver->map, event.keyspace);
-    (void)snprintf(event.name, sizeof event.name, "%s",
-                   keyspace != NULL ? keyspace->name.text : "");
+    event_names_resolve(&archiver->names, archiver->map, &event);
     archive_writer_add_event(&archiver->writer, &event);
+}
+
+/* By the end of a round, group 0 has been read as far as the shards. */
+static void add_flushes(struct archiver *archiver)
+{
+    struct catalog_event event;
+    for (struct reader r = reader_of(buf_bytes(&archiver->flushes));
+         catalog_event_read(&r, &event);) {
+        add_event(archiver, event);
+    }
+    buf_clear(&archiver->flushes);
+    event_names_forget(&archiver->names, catalog_last_span(archiver->catalog)->complete_ms);
 }
 
 static void note_command(struct archiver *archiver,
@@ -25,11 +38,12 @@ static void note_command(struct archiver *archiver,
 {
     archiver->catalog->end.change_count += !entry_is_locking(entry->payload, archiver->arguments);
     if (entry_is_flush(entry->payload, archiver->arguments)) {
-        add_event(archiver, (struct catalog_event){.kind = CATALOG_FLUSH,
-                                                   .time_ms = (entry->hlc >> HLC_COUNTER_BITS) -
-                                                              batch->offset_ms,
-                                                   .group = batch->group,
-                                                   .keyspace = batch->keyspace});
+        catalog_event_write(
+            &archiver->flushes,
+            &(struct catalog_event){.kind = CATALOG_FLUSH,
+                                    .time_ms = (entry->hlc >> HLC_COUNTER_BITS) - batch->offset_ms,
+                                    .group = batch->group,
+                                    .keyspace = batch->keyspace});
     }
 }
 
@@ -68,6 +82,7 @@ static void on_map(void *context, const struct cluster_map *map, uint64_t time_m
                                     .kind = CATALOG_DROP, .time_ms = time_ms, .keyspace = old->id});
         }
     }
+    event_names_note_change(&archiver->names, archiver->map, map, time_ms);
     cluster_map_copy(archiver->map, map);
     archiver->has_new_map = true;
 }
@@ -112,6 +127,7 @@ bool archiver_commit(struct archiver *archiver)
 {
     struct catalog *catalog = archiver->catalog;
     const struct log_tracker *tracker = archiver->tracker;
+    add_flushes(archiver);
     if (tracker != NULL && log_tracker_complete_ms(tracker) != 0) {
         archive_writer_add_watermark(
             &archiver->writer, limit_by_own_clock(archiver, log_tracker_complete_ms(tracker)));
@@ -122,7 +138,18 @@ bool archiver_commit(struct archiver *archiver)
     }
     archiver->has_garbage |= catalog_expire(catalog, archiver->options.retain_ms);
     archiver->committed_at_ms = clock_monotonic_ms();
-    return archiver_store(archiver, archive_writer_commit);
+    if (archiver->changed_at_ms > archiver->cataloged_at_ms &&
+        archiver->committed_at_ms >= archiver->cataloged_at_ms + CATALOG_MS) {
+        archiver->cataloged_at_ms = archiver->committed_at_ms;
+        archiver->writer.wants_catalog = true;
+    }
+    if (!archiver_store(archiver, archive_writer_commit)) {
+        return false;
+    }
+    /* Until the upgrade is finalized, the previous release may have to continue the archive. */
+    const bool may_upgrade =
+        catalog->format == 1 && archiver->map->cluster_version >= CLUSTER_VERSION_5;
+    return !may_upgrade || archiver_store(archiver, archive_writer_upgrade);
 }
 
 void archiver_record_gap(struct archiver *archiver, const char *reason)

@@ -7,6 +7,7 @@
 #define Q_CLI_BACKUP_ARCHIVE_ARCHIVER_PRIVATE_H
 
 #include "cli/backup/archive/archiver.h"
+#include "cli/backup/archive/event_names.h"
 #include "cli/backup/archive/job.h"
 #include "cli/backup/archive/writer.h"
 #include "cli/backup/log_client.h"
@@ -26,7 +27,8 @@ struct archiver {
 
     uint64_t changed_at_ms; /* When an entry or a base last arrived. */
     uint64_t committed_at_ms;
-    uint64_t advanced_at_ms; /* When the watermark last moved. */
+    uint64_t cataloged_at_ms; /* When a numbered catalog was last asked for. */
+    uint64_t advanced_at_ms;  /* When the watermark last moved. */
     uint64_t hold_at_ms;
     uint64_t report_at_ms;
     bool has_advanced; /* The watermark, in the last round. */
@@ -39,6 +41,8 @@ struct archiver {
     struct cluster_map *map;     /* Owned: the tracker's, before its latest change. */
     uint64_t last_read_ms;       /* Cluster time at which the last entries were served. */
     struct bytes *arguments;     /* Owned: scratch for decoding an entry. */
+    struct buf flushes;          /* Encoded events, which get their names at the next commit. */
+    struct event_names names;
 
     struct archive_job *job; /* Owned; NULL = none runs. */
     bool has_garbage;

@@ -5,6 +5,9 @@
 
 #include <stdio.h>
 
+/* The first segment of a void, and the one behind its last. */
+#define VOID_SIZE 16
+
 static void add_span(struct catalog *catalog, const struct catalog_span *span)
 {
     catalog->spans = heap_realloc(catalog->spans, (catalog->span_count + 1) * sizeof *span);
@@ -35,12 +38,13 @@ void catalog_deinit(struct catalog *catalog)
     buf_deinit(&catalog->events);
     buf_deinit(&catalog->map);
     buf_deinit(&catalog->positions);
+    buf_deinit(&catalog->voids);
     *catalog = (struct catalog){0};
 }
 
 /* ---- encoding ---- */
 
-static void write_position(struct buf *out, const struct catalog_position *position)
+void catalog_position_write(struct buf *out, const struct catalog_position *position)
 {
     buf_append_uint(out, position->segment, 8);
     buf_append_uint(out, position->event_page, 8);
@@ -48,7 +52,7 @@ static void write_position(struct buf *out, const struct catalog_position *posit
     buf_append_uint(out, position->change_count, 8);
 }
 
-static void read_position(struct reader *r, struct catalog_position *out_position)
+void catalog_position_read(struct reader *r, struct catalog_position *out_position)
 {
     out_position->segment = read_u64(r);
     out_position->event_page = read_u64(r);
@@ -76,7 +80,7 @@ static void write_base(struct buf *out, const struct catalog_base *base)
     buf_append_uint(out, base->time_ms, 8);
     buf_append_uint(out, base->rows_size, 8);
     buf_append_uint(out, base->cluster_size, 8);
-    write_position(out, &base->start);
+    catalog_position_write(out, &base->start);
 }
 
 static void read_base(struct reader *r, struct catalog *catalog)
@@ -88,7 +92,7 @@ static void read_base(struct reader *r, struct catalog *catalog)
     base.time_ms = read_u64(r);
     base.rows_size = read_u64(r);
     base.cluster_size = read_u64(r);
-    read_position(r, &base.start);
+    catalog_position_read(r, &base.start);
     const struct catalog_span *span = catalog_find_span(catalog, base.span);
     const struct catalog_base *last =
         catalog->base_count > 0 ? &catalog->bases[catalog->base_count - 1] : NULL;
@@ -115,7 +119,7 @@ void catalog_write(struct buf *out, const struct catalog *catalog)
 {
     buf_append_uint(out, catalog->archive_id, 8);
     buf_append_uint(out, catalog->cluster_id, 8);
-    write_position(out, &catalog->end);
+    catalog_position_write(out, &catalog->end);
     buf_append_uint(out, catalog->next_base, 8);
     buf_append_uint(out, catalog->next_pack, 8);
     buf_append_uint(out, catalog->span_count, 4);
@@ -133,6 +137,24 @@ void catalog_write(struct buf *out, const struct catalog *catalog)
     buf_append_sized(out, buf_bytes(&catalog->events));
     buf_append_sized(out, buf_bytes(&catalog->map));
     buf_append_sized(out, buf_bytes(&catalog->positions));
+    if (catalog->format == 2) {
+        buf_append_uint(out, catalog->head_hash, 8);
+        buf_append_uint(out, catalog->full_link, 8);
+        buf_append_uint(out, catalog->item_end, 8);
+        buf_append_uint(out, catalog->is_rebuilt, 1);
+        buf_append_sized(out, buf_bytes(&catalog->voids));
+    }
+}
+
+static void read_chain_fields(struct reader *r, struct catalog *catalog)
+{
+    catalog->format = 2;
+    catalog->head_hash = read_u64(r);
+    catalog->full_link = read_u64(r);
+    catalog->item_end = read_u64(r);
+    catalog->is_rebuilt = read_u8(r) != 0;
+    buf_append(&catalog->voids, read_sized(r));
+    r->failed = r->failed || buf_size(&catalog->voids) % VOID_SIZE != 0;
 }
 
 bool catalog_read(struct bytes in, struct catalog *out_catalog)
@@ -140,7 +162,7 @@ bool catalog_read(struct bytes in, struct catalog *out_catalog)
     struct reader r = reader_of(in);
     struct catalog catalog = {.format = 1, .archive_id = read_u64(&r)};
     catalog.cluster_id = read_u64(&r);
-    read_position(&r, &catalog.end);
+    catalog_position_read(&r, &catalog.end);
     catalog.next_base = read_u64(&r);
     catalog.next_pack = read_u64(&r);
     for (uint32_t left = read_u32(&r); left > 0 && !r.failed; left--) {
@@ -152,6 +174,9 @@ bool catalog_read(struct bytes in, struct catalog *out_catalog)
     buf_append(&catalog.events, read_sized(&r));
     buf_append(&catalog.map, read_sized(&r));
     buf_append(&catalog.positions, read_sized(&r));
+    if (reader_left(&r) > 0) {
+        read_chain_fields(&r, &catalog);
+    }
     if (!reader_is_done(&r) || catalog.span_count == 0) {
         catalog_deinit(&catalog);
         return false;
@@ -192,7 +217,7 @@ bool catalog_event_read(struct reader *r, struct catalog_event *out_event)
 /* A marker is stored as a flush at time 0, which every reader of format 1 leaves unlisted. */
 bool catalog_event_is_marker(const struct catalog_event *event)
 {
-    return event->time_ms == 0;
+    return event->kind == CATALOG_FLUSH && event->time_ms == 0;
 }
 
 /* ---- spans and bases ---- */
@@ -267,4 +292,52 @@ uint64_t catalog_latest_ms(const struct catalog *catalog)
         }
     }
     return 0;
+}
+
+/* ---- the chain ---- */
+
+uint64_t catalog_first_segment(const struct catalog *catalog)
+{
+    const uint64_t first =
+        catalog->base_count > 0 ? catalog->bases[0].start.segment : catalog->end.segment;
+    return catalog->format == 2 && catalog->full_link < first ? catalog->full_link : first;
+}
+
+bool catalog_has_full_link(const struct catalog *catalog, uint64_t number)
+{
+    return catalog->format == 2 && catalog->head_hash != 0 && catalog->full_link == number;
+}
+
+void catalog_add_void(struct catalog *catalog, uint64_t end_segment)
+{
+    if (end_segment <= catalog->end.segment) {
+        return;
+    }
+    struct buf voids = {0};
+    for (struct reader r = reader_of(buf_bytes(&catalog->voids)); reader_left(&r) > 0;) {
+        const uint64_t first = read_u64(&r);
+        const uint64_t end = read_u64(&r);
+        if (end > catalog_first_segment(catalog)) {
+            buf_append_uint(&voids, first, 8);
+            buf_append_uint(&voids, end, 8);
+        }
+    }
+    buf_append_uint(&voids, catalog->end.segment, 8);
+    buf_append_uint(&voids, end_segment, 8);
+    buf_deinit(&catalog->voids);
+    catalog->voids = voids;
+    catalog->end.segment = end_segment;
+    catalog_last_span(catalog)->end_segment = end_segment;
+}
+
+bool catalog_is_void(const struct catalog *catalog, uint64_t segment)
+{
+    for (struct reader r = reader_of(buf_bytes(&catalog->voids)); reader_left(&r) > 0;) {
+        const uint64_t first = read_u64(&r);
+        const uint64_t end = read_u64(&r);
+        if (first <= segment && segment < end) {
+            return true;
+        }
+    }
+    return false;
 }

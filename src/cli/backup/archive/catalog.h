@@ -1,5 +1,5 @@
-/* The catalog says what an archive consists of (docs/formats/archive.md). Replacing it is the only
- * commit: an object that it does not cover is garbage. This file does no I/O. */
+/* The catalog says what an archive consists of (docs/formats/archive.md). An object that it does
+ * not cover is garbage. This file does no I/O. */
 #ifndef Q_CLI_BACKUP_ARCHIVE_CATALOG_H
 #define Q_CLI_BACKUP_ARCHIVE_CATALOG_H
 
@@ -63,6 +63,12 @@ struct catalog {
     /* The saved log tracker. Empty until the last span has begun. */
     struct buf map;
     struct buf positions;
+    /* The rest is of format 2. */
+    uint64_t head_hash; /* Of the last segment that is not void; 0 = it has no link. */
+    uint64_t full_link; /* The last segment with the whole catalog. Later commits depend on it. */
+    uint64_t item_end;  /* From this segment on, none has more than its link. */
+    bool is_rebuilt;    /* The archive may have gone on beyond its end. */
+    struct buf voids;   /* Encoded: ranges of segments that were never committed. */
 };
 
 /* Times that can be restored, both included. */
@@ -78,6 +84,9 @@ void catalog_write(struct buf *out, const struct catalog *catalog);
 bool catalog_read(struct bytes in, struct catalog *out_catalog);
 /* The caller deinits the copy. */
 void catalog_copy(struct catalog *to, const struct catalog *from);
+
+void catalog_position_write(struct buf *out, const struct catalog_position *position);
+void catalog_position_read(struct reader *r, struct catalog_position *out_position);
 
 void catalog_event_write(struct buf *out, const struct catalog_event *event);
 bool catalog_event_read(struct reader *r, struct catalog_event *out_event);
@@ -103,5 +112,13 @@ const struct catalog_base *catalog_base_at(const struct catalog *catalog,
                                            bool must_be_full);
 /* The last time that can be restored; 0 = none. */
 uint64_t catalog_latest_ms(const struct catalog *catalog);
+
+/* The segments before this one are garbage. */
+uint64_t catalog_first_segment(const struct catalog *catalog);
+/* Whether the catalog is that of the full link in segment `number`, with later progress. */
+bool catalog_has_full_link(const struct catalog *catalog, uint64_t number);
+/* Moves the end to `end_segment`, if that is later, over segments that readers must skip. */
+void catalog_add_void(struct catalog *catalog, uint64_t end_segment);
+bool catalog_is_void(const struct catalog *catalog, uint64_t segment);
 
 #endif

@@ -4,7 +4,8 @@
  * or is missing. */
 #include "base/err.h"
 #include "base/os/heap.h"
-#include "cli/backup/archive/objects.h"
+#include "cli/backup/archive/chain.h"
+#include "cli/backup/archive/link.h"
 #include "cli/backup/archive/segment.h"
 
 #include <stdio.h>
@@ -18,33 +19,15 @@ struct archive_cursor {
     struct object_reader *pack;   /* Owned, and at next_segment; NULL = none is open. */
     char name[ARCHIVE_NAME_SIZE]; /* Of the object that is being read. */
     struct buf body;
+    uint64_t hash; /* For chain_check_link. */
     struct segment_reader reader;
 };
-
-static int append_from_pack(struct archive_cursor *cursor, size_t size, struct buf *out)
-{
-    size_t got = 0;
-    const int result = object_reader_read(cursor->pack, buf_reserve(out, size), size, &got);
-    if (result != Q_OK) {
-        return archive_store_result(cursor->archive, result);
-    }
-    buf_added(out, got);
-    return archive_decode_result(cursor->archive, cursor->name, got == size ? Q_OK : Q_ECORRUPT);
-}
 
 static int read_from_pack(struct archive_cursor *cursor, uint64_t number)
 {
     struct archive *archive = cursor->archive;
     struct buf stored = {0};
-    size_t size = 0;
-    int result = append_from_pack(cursor, ENVELOPE_HEAD_SIZE, &stored);
-    if (result == Q_OK) {
-        result =
-            archive_decode_result(archive, cursor->name, envelope_size(buf_bytes(&stored), &size));
-    }
-    if (result == Q_OK) {
-        result = append_from_pack(cursor, size - ENVELOPE_HEAD_SIZE, &stored);
-    }
+    int result = archive_take_envelope(archive, cursor->name, cursor->pack, &stored);
     if (result == Q_OK) {
         const struct envelope_place place = archive_place(archive, ENVELOPE_SEGMENT, number);
         result = archive_decode_result(archive, cursor->name,
@@ -98,12 +81,23 @@ struct archive_cursor *archive_cursor_new(struct archive *archive, const struct 
 int archive_cursor_next(struct archive_cursor *cursor, struct archive_item *out_item)
 {
     while (reader_is_done(&cursor->reader.in) && cursor->next_segment < cursor->end_segment) {
-        const int result = load_segment(cursor, cursor->next_segment);
+        if (catalog_is_void(&cursor->archive->catalog, cursor->next_segment)) {
+            object_reader_close(cursor->pack);
+            cursor->pack = NULL;
+            cursor->next_segment++;
+            continue;
+        }
+        int result = load_segment(cursor, cursor->next_segment);
+        if (result == Q_OK) {
+            result = chain_check_link(cursor->archive, cursor->next_segment,
+                                      buf_bytes(&cursor->body), &cursor->hash);
+        }
         if (result != Q_OK) {
             return result;
         }
         cursor->next_segment++;
-        cursor->reader = (struct segment_reader){.in = reader_of(buf_bytes(&cursor->body))};
+        cursor->reader =
+            (struct segment_reader){.in = reader_of(link_items(buf_bytes(&cursor->body)))};
     }
     if (!segment_read(&cursor->reader, out_item)) {
         return archive_decode_result(cursor->archive, cursor->name, Q_ECORRUPT);

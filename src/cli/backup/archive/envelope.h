@@ -6,7 +6,7 @@
 
 #include "base/os/buf.h"
 
-#define ARCHIVE_FORMAT 1
+#define ARCHIVE_FORMAT 2
 
 #define ENVELOPE_HEAD_SIZE ((size_t)14)
 /* A full segment and the largest log entry fit. */
@@ -15,11 +15,12 @@
 
 enum envelope_kind { ENVELOPE_CATALOG = 1, ENVELOPE_SEGMENT = 2, ENVELOPE_EVENTS = 3 };
 
-/* The catalog's id and number are 0. */
+/* A catalog's id is 0. An envelope of format 2 holds its id, and is read with any if this is 0. */
 struct envelope_place {
     enum envelope_kind kind;
     uint64_t archive_id;
     uint64_t number;
+    bool is_format_2; /* For writing. */
 };
 
 void envelope_write(struct buf *out, struct envelope_place place, struct bytes body);

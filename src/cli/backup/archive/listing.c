@@ -14,9 +14,15 @@
 /* A warning is given if the time that undoes an event is so much before it. */
 #define UNDO_LOSS_MS_MAX 1000
 
+struct listed_event {
+    struct catalog_event event;
+    uint64_t span_end; /* It is of a span with a lower number. */
+};
+
 struct event_list {
-    struct catalog_event *items; /* A ring of EVENTS_MAX. */
+    struct listed_event *items; /* A ring of EVENTS_MAX. */
     size_t seen_count;
+    size_t marked_count; /* Of the events before the last marker. */
 };
 
 static json_t *time_json(uint64_t time_ms)
@@ -47,15 +53,22 @@ static json_t *add_interval(json_t *array, uint64_t from_ms, uint64_t to_ms)
 static void add_ranges(const struct catalog *catalog, json_t *ranges, json_t *gaps)
 {
     json_t *gap = NULL;
+    const char *began = catalog->spans[0].number == 0 ? "the archive was created"
+                                                      : "what preceded it is no longer kept";
     for (size_t i = 0; i < catalog->span_count; i++) {
         struct catalog_range range;
         if (!catalog_range_of(catalog, &catalog->spans[i], &range)) {
+            began = gap == NULL ? catalog->spans[i].reason : began;
             continue;
         }
         if (gap != NULL) {
             set_time(gap, "to", range.from_ms);
         }
-        (void)add_interval(ranges, range.from_ms, range.to_ms);
+        json_t *listed = add_interval(ranges, range.from_ms, range.to_ms);
+        (void)json_object_set_new(listed, "span",
+                                  json_integer((json_int_t)catalog->spans[i].number));
+        (void)json_object_set_new(listed, "began", json_string(began));
+        began = catalog->spans[i].reason;
         if (i + 1 < catalog->span_count) {
             gap = add_interval(gaps, range.to_ms, 0);
             (void)json_object_set_new(gap, "reason", json_string(catalog->spans[i].reason));
@@ -80,51 +93,78 @@ static void add_bases(const struct catalog *catalog, json_t *bases)
 static void collect_event(void *context, const struct catalog_event *event)
 {
     struct event_list *list = context;
-    list->items[list->seen_count++ % EVENTS_MAX] = *event;
+    if (!catalog_event_is_marker(event)) {
+        list->items[list->seen_count++ % EVENTS_MAX] = (struct listed_event){*event, UINT64_MAX};
+        return;
+    }
+    for (; list->marked_count < list->seen_count; list->marked_count++) {
+        list->items[list->marked_count % EVENTS_MAX].span_end = event->group;
+    }
 }
 
 static int compare_times(const void *left, const void *right)
 {
-    const struct catalog_event *a = left;
-    const struct catalog_event *b = right;
-    return (a->time_ms > b->time_ms) - (a->time_ms < b->time_ms);
+    const struct listed_event *a = left;
+    const struct listed_event *b = right;
+    if (a->span_end != b->span_end) {
+        return a->span_end > b->span_end ? 1 : -1;
+    }
+    return (a->event.time_ms > b->event.time_ms) - (a->event.time_ms < b->event.time_ms);
 }
 
 /* `listed` are the events before it that are listed. */
-static bool continues_flush(const struct catalog_event *listed,
+static bool continues_flush(const struct listed_event *listed,
                             size_t count,
-                            const struct catalog_event *event)
+                            const struct listed_event *item)
 {
-    for (size_t i = count; i > 0 && listed[i - 1].time_ms + SAME_FLUSH_MS > event->time_ms; i--) {
-        if (listed[i - 1].keyspace == event->keyspace) {
-            return event->kind == CATALOG_FLUSH && listed[i - 1].group != event->group;
+    const struct catalog_event *event = &item->event;
+    for (size_t i = count; i > 0 && listed[i - 1].span_end == item->span_end &&
+                           listed[i - 1].event.time_ms + SAME_FLUSH_MS > event->time_ms;
+         i--) {
+        if (listed[i - 1].event.keyspace == event->keyspace) {
+            return event->kind == CATALOG_FLUSH && listed[i - 1].event.group != event->group;
         }
     }
     return false;
 }
 
 /* An event without a name has that of its keyspace's drop, which is among those after it. */
-static const char *name_of(const struct catalog_event *events, size_t count)
+static const char *name_of(const struct listed_event *items, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
-        if (events[i].keyspace == events[0].keyspace && events[i].name[0] != '\0') {
-            return events[i].name;
+        if (items[i].event.keyspace == items[0].event.keyspace && items[i].event.name[0] != '\0') {
+            return items[i].event.name;
         }
     }
     return "?";
 }
 
-/* The last time before it that can be restored; 0 = none. */
-static uint64_t time_before(const json_t *ranges, uint64_t time_ms)
+static uint64_t number_of(const json_t *object, const char *name)
 {
-    uint64_t before_ms = 0;
-    for (size_t i = 0; i < json_array_size(ranges); i++) {
-        const uint64_t to_ms = (uint64_t)cluster_number(json_array_get(ranges, i), "to_ms");
-        if ((uint64_t)cluster_number(json_array_get(ranges, i), "from_ms") < time_ms) {
-            before_ms = to_ms < time_ms ? to_ms : time_ms - 1;
+    return (uint64_t)cluster_number(object, name);
+}
+
+/* The last range that has a time before the event, or NULL. */
+static const json_t *range_before(const json_t *ranges, const struct listed_event *item)
+{
+    for (size_t i = json_array_size(ranges); i > 0; i--) {
+        const json_t *range = json_array_get(ranges, i - 1);
+        if (number_of(range, "span") < item->span_end &&
+            number_of(range, "from_ms") < item->event.time_ms) {
+            return range;
         }
     }
-    return before_ms;
+    return NULL;
+}
+
+static bool is_in_several(const json_t *ranges, uint64_t time_ms)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < json_array_size(ranges); i++) {
+        const json_t *range = json_array_get(ranges, i);
+        count += number_of(range, "from_ms") <= time_ms && time_ms <= number_of(range, "to_ms");
+    }
+    return count > 1;
 }
 
 static void add_events(struct event_list *list, const json_t *ranges, json_t *events)
@@ -133,17 +173,21 @@ static void add_events(struct event_list *list, const json_t *ranges, json_t *ev
     size_t listed_count = 0;
     qsort(list->items, count, sizeof *list->items, compare_times);
     for (size_t i = 0; i < count; i++) {
-        const struct catalog_event event = list->items[i];
-        const uint64_t before_ms = time_before(ranges, event.time_ms);
-        if (before_ms == 0 || continues_flush(list->items, listed_count, &event)) {
+        const struct listed_event item = list->items[i];
+        const json_t *range = range_before(ranges, &item);
+        if (range == NULL || continues_flush(list->items, listed_count, &item)) {
             continue;
         }
-        json_t *json = json_pack("{ss ss}", "kind", event.kind == CATALOG_FLUSH ? "flush" : "drop",
-                                 "keyspace", name_of(&list->items[i], count - i));
-        set_time(json, "time", event.time_ms);
+        const uint64_t to_ms = number_of(range, "to_ms");
+        const uint64_t before_ms = to_ms < item.event.time_ms ? to_ms : item.event.time_ms - 1;
+        json_t *json = json_pack(
+            "{ss ss sI sb}", "kind", item.event.kind == CATALOG_FLUSH ? "flush" : "drop",
+            "keyspace", name_of(&list->items[i], count - i), "span",
+            (json_int_t)number_of(range, "span"), "needs_span", is_in_several(ranges, before_ms));
+        set_time(json, "time", item.event.time_ms);
         set_time(json, "before", before_ms);
         (void)json_array_append_new(events, json);
-        list->items[listed_count++] = event;
+        list->items[listed_count++] = item;
     }
 }
 
@@ -161,9 +205,19 @@ static void print_ranges(FILE *out, const json_t *listing, bool is_plain)
     for (size_t i = 0; i < json_array_size(ranges); i++) {
         const json_t *range = json_array_get(ranges, i);
         const json_t *gap = json_array_get(json_object_get(listing, "gaps"), i);
+        if (json_array_size(ranges) > 1) {
+            (void)fprintf(
+                out, is_plain ? "span\t%" PRIu64 "\t%s\n" : "span        %" PRIu64 " began: %s\n",
+                number_of(range, "span"), text_of(range, "began"));
+        }
         (void)fprintf(out, is_plain ? "restorable\t%s\t%s\n" : "restorable  %s to %s\n",
                       text_of(range, "from"), text_of(range, "to"));
-        if (gap != NULL) {
+        const bool overlaps =
+            number_of(gap, "to_ms") != 0 && number_of(gap, "to_ms") <= number_of(gap, "from_ms");
+        if (overlaps && !is_plain) {
+            (void)fprintf(out, "overlap     %s to %s: a time in two spans needs --span\n",
+                          text_of(gap, "to"), text_of(gap, "from"));
+        } else if (gap != NULL) {
             (void)fprintf(out, is_plain ? "gap\t%s\t%s\t%s\n" : "gap         %s to %s: %s\n",
                           text_of(gap, "from"), text_of(gap, "to"), text_of(gap, "reason"));
         }
@@ -189,10 +243,15 @@ static void print_listing(FILE *out, const json_t *listing, bool is_plain)
     print_ranges(out, listing, is_plain);
     for (size_t i = 0; i < json_array_size(events); i++) {
         const json_t *event = json_array_get(events, i);
-        (void)fprintf(
-            out, is_plain ? "%s\t%s\t%s\t%s\n" : "%-11s %s of keyspace %s; undo it with --at %s\n",
-            text_of(event, "kind"), text_of(event, "time"), text_of(event, "keyspace"),
-            text_of(event, "before"));
+        (void)fprintf(out,
+                      is_plain ? "%s\t%s\t%s\t%s" : "%-11s %s of keyspace %s; undo it with --at %s",
+                      text_of(event, "kind"), text_of(event, "time"), text_of(event, "keyspace"),
+                      text_of(event, "before"));
+        if (cluster_truth(event, "needs_span")) {
+            (void)fprintf(out, is_plain ? "\t%" PRIu64 : " --span %" PRIu64,
+                          number_of(event, "span"));
+        }
+        (void)fputc('\n', out);
     }
 }
 
@@ -228,6 +287,9 @@ enum cli_exit archive_list(const struct cluster_client *client, struct archive *
                                 json_sprintf("%016" PRIx64, catalog->archive_id), "cluster",
                                 json_sprintf("%016" PRIx64, catalog->cluster_id), "ranges", "gaps",
                                 "bases", "events");
+    (void)json_object_set_new(listing, "format", json_integer(catalog->format));
+    (void)json_object_set_new(listing, "end_unproven",
+                              json_boolean(archive_end_warning(archive) != NULL));
     json_t *ranges = json_object_get(listing, "ranges");
     add_ranges(catalog, ranges, json_object_get(listing, "gaps"));
     add_bases(catalog, json_object_get(listing, "bases"));
@@ -238,6 +300,9 @@ enum cli_exit archive_list(const struct cluster_client *client, struct archive *
         print_listing(client->out, listing, client->output == CLI_PLAIN);
     }
     warn_of_early_undo(client, json_object_get(listing, "events"), catalog_latest_ms(catalog));
+    if (archive_end_warning(archive) != NULL) {
+        cluster_complain(client, "warning: %s", archive_end_warning(archive));
+    }
     if (list.seen_count > EVENTS_MAX) {
         cluster_complain(client, "warning: the %zu oldest flushes and drops are left out",
                          list.seen_count - EVENTS_MAX);

@@ -7,10 +7,11 @@
 #include "cli/backup/archive/envelope.h"
 #include "cli/backup/store/object_store.h"
 
-#define ARCHIVE_CATALOG "archive.catalog"
-#define ARCHIVE_BASES   "bases"
-#define ARCHIVE_EVENTS  "events/"
-#define ARCHIVE_LOG     "log/"
+#define ARCHIVE_CATALOG  "archive.catalog"
+#define ARCHIVE_CATALOGS "catalogs/"
+#define ARCHIVE_BASES    "bases"
+#define ARCHIVE_EVENTS   "events/"
+#define ARCHIVE_LOG      "log/"
 
 #define ARCHIVE_NAME_SIZE 64
 /* Segments in a folder, and in the pack that may replace it. */
@@ -21,9 +22,12 @@ struct archive {
     struct catalog catalog;
     char error[ARCHIVE_ERROR_SIZE];
     char end_warning[ARCHIVE_ERROR_SIZE]; /* Empty = none. */
+    bool is_damaged;     /* The warning names a catalog or a segment that cannot be read. */
+    bool has_lost_end;   /* That is a segment behind the last commit that could be read. */
+    uint64_t stored_end; /* Of format 2: behind the last segment that the store had at opening. */
 };
 
-/* All four return `out`. Names sort by their numbers. */
+/* All four return `out`. Names sort by their numbers. Catalog 0 is ARCHIVE_CATALOG. */
 const char *archive_object_name(enum envelope_kind kind,
                                 uint64_t number,
                                 char out[ARCHIVE_NAME_SIZE]);
@@ -45,6 +49,16 @@ int archive_get(struct archive *archive,
                 enum envelope_kind kind,
                 uint64_t number,
                 struct buf *out_body);
+
+/* Replaces the contents of `out_stored` with the next envelope of the pack `name`, unverified. */
+int archive_take_envelope(struct archive *archive,
+                          const char *name,
+                          struct object_reader *pack,
+                          struct buf *out_stored);
+/* Like archive_get, for one segment, which may be in a pack. A cursor reads many of them faster. */
+int archive_get_segment(struct archive *archive, uint64_t number, struct buf *out_body);
+/* Stores the archive's catalog. Only number 0 may replace an object. */
+int archive_put_catalog(struct archive *archive, uint64_t number);
 
 /* Visits the events from the first base on, in the order in which they were archived. */
 typedef void (*archive_event_fn)(void *context, const struct catalog_event *event);

@@ -14,7 +14,7 @@ void archive_recall(struct archive *archive, struct log_tracker *tracker)
     if (base == NULL) {
         return; /* The base that is still to come replaces all that the span has. */
     }
-    const uint64_t end = catalog->end.segment;
+    const uint64_t end = catalog->format == 2 ? catalog->item_end : catalog->end.segment;
     const uint64_t first = end > SEGMENTS_MAX ? end - SEGMENTS_MAX : 0;
     const bool reaches_base = base->start.segment >= first;
     const struct archive_plan plan = {.first_segment = reaches_base ? base->start.segment : first,

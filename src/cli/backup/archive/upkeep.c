@@ -39,12 +39,13 @@ int archive_delete_log(struct archive *archive, const atomic_bool *is_cancelled)
     const struct catalog *catalog = &archive->catalog;
     const struct catalog_position *first =
         catalog->base_count > 0 ? &catalog->bases[0].start : &catalog->end;
+    const uint64_t first_segment = catalog_first_segment(catalog);
     char segment[ARCHIVE_NAME_SIZE];
     char pack[ARCHIVE_NAME_SIZE];
     char page[ARCHIVE_NAME_SIZE];
     const struct deletion log = {
-        .end = archive_object_name(ENVELOPE_SEGMENT, first->segment, segment),
-        .spared = archive_pack_name(first->segment / ARCHIVE_PACK_SEGMENTS, pack),
+        .end = archive_object_name(ENVELOPE_SEGMENT, first_segment, segment),
+        .spared = archive_pack_name(first_segment / ARCHIVE_PACK_SEGMENTS, pack),
         .is_cancelled = is_cancelled};
     const struct deletion events = {
         .end = archive_object_name(ENVELOPE_EVENTS, first->event_page, page),

@@ -184,6 +184,14 @@ enum cli_exit archive_verify(const struct cluster_client *client, struct archive
     struct verification check = {
         .client = client, .archive = archive, .errors = json_array(), .log_indexes = json_object()};
     struct archive_plan plan;
+    if (archive->is_damaged && !archive->has_lost_end) { /* Else the plan names the damage. */
+        (void)snprintf(archive->error, sizeof archive->error,
+                       "%.1100s; `quorate backup --rebuild-catalog` repairs it",
+                       archive->end_warning);
+        judge(&check, &(struct catalog_base){.number = UINT64_MAX}, Q_ECORRUPT);
+    } else if (!archive->is_damaged && archive_end_warning(archive) != NULL) {
+        cluster_complain(client, "warning: %s", archive_end_warning(archive));
+    }
     if (archive_plan(archive, ARCHIVE_LATEST, &plan) != Q_OK) {
         judge(&check, &(struct catalog_base){.number = UINT64_MAX}, Q_ENOTFOUND);
     } else {

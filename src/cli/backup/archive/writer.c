@@ -3,14 +3,17 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/os/heap.h"
+#include "cli/backup/archive/chain.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <sys/random.h>
 
 #define SEGMENT_SIZE ((size_t)4 * 1024 * 1024)
-/* Every commit rewrites the events that are in no page. */
+/* Every catalog repeats the events that are in no page. */
 #define EVENT_PAGE_SIZE ((size_t)8 * 1024)
+/* Late requests of dead writers may overtake so many attempts at the first commit. */
+#define TAKE_OVER_ATTEMPTS 3
 
 /* An object that exists was never committed. It is deleted rather than replaced, so that a late
  * request of a dead writer cannot overwrite the new one. */
@@ -44,20 +47,66 @@ static int store_next(struct archive *archive,
     return archive_store_result(archive, result);
 }
 
-static int store_buffers(struct archive_writer *writer, size_t segment_size_min)
+static int store_events(struct archive *archive)
+{
+    struct catalog *catalog = &archive->catalog;
+    return buf_size(&catalog->events) >= EVENT_PAGE_SIZE
+               ? store_next(archive, ENVELOPE_EVENTS, &catalog->end.event_page, &catalog->events)
+               : Q_OK;
+}
+
+/* In format 1, the commit replaces the catalog. */
+static int store_format_1(struct archive_writer *writer, bool commits)
 {
     struct catalog *catalog = &writer->archive->catalog;
     int result = Q_OK;
-    if (buf_size(&writer->segment.body) >= segment_size_min) {
+    if (buf_size(&writer->segment.body) >= (commits ? 1 : SEGMENT_SIZE)) {
         result = store_next(writer->archive, ENVELOPE_SEGMENT, &catalog->end.segment,
                             &writer->segment.body);
         catalog_last_span(catalog)->end_segment = catalog->end.segment;
     }
-    if (result == Q_OK && buf_size(&catalog->events) >= EVENT_PAGE_SIZE) {
-        result = store_next(writer->archive, ENVELOPE_EVENTS, &catalog->end.event_page,
-                            &catalog->events);
+    result = result == Q_OK ? store_events(writer->archive) : result;
+    return result == Q_OK && commits ? archive_put_catalog(writer->archive, 0) : result;
+}
+
+static int store_format_2(struct archive_writer *writer, bool commits)
+{
+    struct archive *archive = writer->archive;
+    int result = chain_writer_flush(&writer->chain, archive);
+    result = result == Q_OK ? store_events(archive) : result;
+    if (result != Q_OK || (!commits && buf_size(&writer->segment.body) < SEGMENT_SIZE)) {
+        return result;
+    }
+    chain_writer_seal(&writer->chain, archive, &writer->segment.body, commits);
+    result = chain_writer_flush(&writer->chain, archive);
+    if (result == Q_OK && commits && writer->wants_catalog) {
+        /* The commit stands without it. */
+        writer->wants_catalog = chain_writer_store_catalog(archive) != Q_OK;
     }
     return result;
+}
+
+/* Commits once, so that no request of an earlier writer can succeed any more. If the store is full
+ * or down, the next commit does that. */
+static int take_over(struct archive_writer *writer)
+{
+    struct archive *archive = writer->archive;
+    for (unsigned attempt = 1;; attempt++) {
+        catalog_add_void(&archive->catalog, archive->stored_end);
+        archive->catalog.is_rebuilt |= archive->is_damaged;
+        archive->has_lost_end = false;
+        writer->wants_catalog = true;
+        int result = archive_writer_commit(writer);
+        if (!writer->chain.is_overtaken || attempt == TAKE_OVER_ATTEMPTS) {
+            return result == Q_ELOCKED ? result : Q_OK;
+        }
+        buf_deinit(&writer->chain.pending);
+        writer->chain = (struct chain_writer){0};
+        result = chain_load(archive);
+        if (result != Q_OK) {
+            return result;
+        }
+    }
 }
 
 static bool note_object(void *is_empty, const struct object_entry *entry)
@@ -106,6 +155,10 @@ static bool resume_archive(struct archive_writer *writer,
         return false;
     }
     (void)object_store_sweep(store); /* What it leaves only takes space. */
+    if (writer->archive->catalog.format == 2 && take_over(writer) != Q_OK) {
+        memcpy(error, writer->archive->error, ARCHIVE_ERROR_SIZE);
+        return false;
+    }
     return true;
 }
 
@@ -129,8 +182,41 @@ bool archive_writer_open(struct archive_writer *writer,
     return is_open;
 }
 
+bool archive_rebuild_catalog(struct object_store *store, char message[ARCHIVE_ERROR_SIZE])
+{
+    /* Locking would create a directory that does not exist. */
+    if (archive_exists(store) && object_store_lock(store) != Q_OK) {
+        (void)snprintf(message, ARCHIVE_ERROR_SIZE, "%s", object_store_error(store));
+        return false;
+    }
+    struct archive_writer writer = {.archive = archive_open(store, message)};
+    if (writer.archive == NULL) {
+        const size_t size = strlen(message);
+        (void)snprintf(message + size, ARCHIVE_ERROR_SIZE - size,
+                       "; only the catalog of an archive in format 2 can be rebuilt");
+        return false;
+    }
+    const bool is_damaged = writer.archive->is_damaged;
+    const bool is_sound = !is_damaged || (object_store_lock(store) == Q_OK &&
+                                          take_over(&writer) == Q_OK && !writer.wants_catalog);
+    char time[ARCHIVE_TIME_SIZE];
+    if (!is_sound) {
+        memcpy(message, writer.archive->error, ARCHIVE_ERROR_SIZE);
+    } else if (is_damaged) {
+        (void)snprintf(
+            message, ARCHIVE_ERROR_SIZE,
+            "the catalog is rebuilt up to %s; that end is unproven: later objects may be lost",
+            archive_time_text(catalog_latest_ms(&writer.archive->catalog), time));
+    } else {
+        (void)snprintf(message, ARCHIVE_ERROR_SIZE, "the catalog is sound, and was not changed");
+    }
+    archive_writer_close(&writer);
+    return is_sound;
+}
+
 void archive_writer_close(struct archive_writer *writer)
 {
+    buf_deinit(&writer->chain.pending);
     archive_close(writer->archive);
     buf_deinit(&writer->segment.body);
     *writer = (struct archive_writer){0};
@@ -154,7 +240,8 @@ void archive_writer_add_watermark(struct archive_writer *writer, uint64_t time_m
         return;
     }
     span->complete_ms = time_ms;
-    if (buf_size(&writer->segment.body) > 0) { /* A watermark alone is not worth a segment. */
+    writer->archive->catalog.is_rebuilt = false; /* The cluster has supplied what follows. */
+    if (buf_size(&writer->segment.body) > 0) {   /* A watermark alone is not worth a segment. */
         segment_write(&writer->segment,
                       &(struct archive_item){.kind = ARCHIVE_WATERMARK, .time_ms = time_ms});
     }
@@ -162,22 +249,30 @@ void archive_writer_add_watermark(struct archive_writer *writer, uint64_t time_m
 
 int archive_writer_spill(struct archive_writer *writer)
 {
-    return store_buffers(writer, SEGMENT_SIZE);
+    return writer->archive->catalog.format == 2 ? store_format_2(writer, false)
+                                                : store_format_1(writer, false);
 }
 
 int archive_writer_commit(struct archive_writer *writer)
 {
+    return writer->archive->catalog.format == 2 ? store_format_2(writer, true)
+                                                : store_format_1(writer, true);
+}
+
+int archive_writer_upgrade(struct archive_writer *writer)
+{
     struct archive *archive = writer->archive;
-    int result = store_buffers(writer, 1);
-    if (result != Q_OK) {
-        return result;
+    struct catalog *catalog = &archive->catalog;
+    Q_CHECK(buf_size(&writer->segment.body) == 0 && catalog->head_hash == 0);
+    catalog->format = 2;
+    catalog->full_link = catalog->end.segment;
+    catalog->item_end = catalog->end.segment;
+    /* Writers of format 1 are refused before there is anything that they would overwrite. */
+    int result = archive_put_catalog(archive, 0);
+    result = result == Q_OK ? chain_writer_store_catalog(archive) : result;
+    result = result == Q_OK ? chain_find_end(archive, &archive->stored_end) : result;
+    if (result == Q_OK) {
+        catalog_add_void(catalog, archive->stored_end);
     }
-    struct buf body = {0};
-    struct buf stored = {0};
-    catalog_write(&body, &archive->catalog);
-    envelope_write(&stored, archive_place(archive, ENVELOPE_CATALOG, 0), buf_bytes(&body));
-    result = object_store_put(archive->store, ARCHIVE_CATALOG, OBJECT_REPLACE, buf_bytes(&stored));
-    buf_deinit(&body);
-    buf_deinit(&stored);
-    return archive_store_result(archive, result);
+    return result;
 }

@@ -4,12 +4,15 @@
 #ifndef Q_CLI_BACKUP_ARCHIVE_WRITER_H
 #define Q_CLI_BACKUP_ARCHIVE_WRITER_H
 
-#include "cli/backup/archive/objects.h"
+#include "cli/backup/archive/chain_writer.h"
 #include "cli/backup/archive/segment.h"
 
 struct archive_writer {
     struct archive *archive; /* Owned. Changes to its catalog are part of the next commit. */
     struct segment_writer segment;
+    struct chain_writer chain;
+    /* In format 2, the next commit also stores a numbered catalog. Cleared once it has. */
+    bool wants_catalog;
 };
 
 /* Locks the store, which it borrows, and opens its archive, or creates one if the store is empty.
@@ -18,6 +21,9 @@ bool archive_writer_open(struct archive_writer *writer,
                          struct object_store *store,
                          uint64_t cluster_id,
                          char error[ARCHIVE_ERROR_SIZE]);
+/* Locks the store, and replaces the damaged or missing catalogs of an archive in format 2.
+ * `message` says what was done, or why it failed. */
+bool archive_rebuild_catalog(struct object_store *store, char message[ARCHIVE_ERROR_SIZE]);
 /* Discards what is not committed. */
 void archive_writer_close(struct archive_writer *writer);
 
@@ -29,5 +35,7 @@ void archive_writer_add_watermark(struct archive_writer *writer, uint64_t time_m
 /* Stores the buffers that are full. It must succeed after each entry, before the next is added. */
 int archive_writer_spill(struct archive_writer *writer);
 int archive_writer_commit(struct archive_writer *writer);
+/* Directly after a commit: continues in format 2, which writers of format 1 refuse. */
+int archive_writer_upgrade(struct archive_writer *writer);
 
 #endif

@@ -75,9 +75,10 @@ TEST(any_items_are_read_back_from_a_segment)
 
 TEST(an_envelope_that_is_altered_cut_or_moved_is_refused)
 {
-    const struct envelope_place place = {ENVELOPE_SEGMENT, 1, 2};
-    const struct envelope_place others[] = {
-        {ENVELOPE_EVENTS, 1, 2}, {ENVELOPE_SEGMENT, 3, 2}, {ENVELOPE_SEGMENT, 1, 3}};
+    const struct envelope_place place = {ENVELOPE_SEGMENT, 1, 2, false};
+    const struct envelope_place others[] = {{ENVELOPE_EVENTS, 1, 2, false},
+                                            {ENVELOPE_SEGMENT, 3, 2, false},
+                                            {ENVELOPE_SEGMENT, 1, 3, false}};
     struct buf stored = {0};
     struct buf body = {0};
     envelope_write(&stored, place, bytes_of_text("again and again and again and again"));

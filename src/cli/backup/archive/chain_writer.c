@@ -1,0 +1,129 @@
+#include "cli/backup/archive/chain_writer.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "cli/backup/archive/chain.h"
+
+#include <stdio.h>
+
+/* A full link is written at least so often, which bounds what depends on one. */
+#define FULL_LINK_DISTANCE_MAX 1000
+#define ITEMS_CAPACITY_MAX     ((size_t)8 * 1024 * 1024)
+
+/* The segment's number is taken: by an earlier attempt whose answer was lost, or by another writer.
+ */
+static int compare_with_stored(struct chain_writer *writer,
+                               struct archive *archive,
+                               const char *name)
+{
+    struct buf stored = {0};
+    const int result = object_store_get(archive->store, name, buf_size(&writer->pending), &stored);
+    writer->is_overtaken =
+        result == Q_ETOOBIG || result == Q_ECORRUPT ||
+        (result == Q_OK && !bytes_equal(buf_bytes(&stored), buf_bytes(&writer->pending)));
+    buf_deinit(&stored);
+    if (!writer->is_overtaken) {
+        return archive_store_result(archive, result);
+    }
+    (void)snprintf(archive->error, sizeof archive->error,
+                   "%s/%s was written by another archiver, which has taken over",
+                   object_store_location(archive->store), name);
+    return Q_ELOCKED;
+}
+
+int chain_writer_flush(struct chain_writer *writer, struct archive *archive)
+{
+    if (buf_size(&writer->pending) == 0) {
+        return Q_OK;
+    }
+    struct catalog *catalog = &archive->catalog;
+    char name[ARCHIVE_NAME_SIZE];
+    (void)archive_object_name(ENVELOPE_SEGMENT, catalog->end.segment, name);
+    int result = object_store_put(archive->store, name, OBJECT_CREATE, buf_bytes(&writer->pending));
+    result = result == Q_EEXIST ? compare_with_stored(writer, archive, name)
+                                : archive_store_result(archive, result);
+    if (result == Q_OK) {
+        link_advance(catalog, writer->pending_kind, writer->pending_hash,
+                     writer->has_pending_items);
+        catalog->end.log_size += buf_size(&writer->pending);
+        buf_deinit(&writer->pending);
+    }
+    return result;
+}
+
+static enum link_kind choose_commit(struct chain_writer *writer, const struct catalog *catalog)
+{
+    const uint64_t previous = writer->fingerprint;
+    writer->fingerprint = link_fingerprint(catalog);
+    return writer->fingerprint == previous &&
+                   catalog->end.segment - catalog->full_link < FULL_LINK_DISTANCE_MAX
+               ? LINK_PROGRESS
+               : LINK_FULL;
+}
+
+void chain_writer_seal(struct chain_writer *writer,
+                       struct archive *archive,
+                       struct buf *items,
+                       bool commits)
+{
+    Q_CHECK(buf_size(&writer->pending) == 0);
+    const struct catalog *catalog = &archive->catalog;
+    struct buf body = {0};
+    writer->pending_kind = commits ? choose_commit(writer, catalog) : LINK_PART;
+    link_write(&body, writer->pending_kind, catalog);
+    buf_append(&body, buf_bytes(items));
+    writer->has_pending_items = buf_size(items) > 0;
+    buf_recycle(items, ITEMS_CAPACITY_MAX);
+    writer->pending_hash = link_hash(buf_bytes(&body));
+    envelope_write(&writer->pending, archive_place(archive, ENVELOPE_SEGMENT, catalog->end.segment),
+                   buf_bytes(&body));
+    buf_deinit(&body);
+}
+
+/* ---- catalogs ---- */
+
+/* An archiver of format 1 refuses the archive only while this object is of format 2. */
+static int repair_root(struct archive *archive)
+{
+    struct buf body = {0};
+    struct catalog root = {0};
+    const int result = archive_get(archive, ENVELOPE_CATALOG, 0, &body);
+    const bool is_sound = result == Q_OK && catalog_read(buf_bytes(&body), &root) &&
+                          root.format == 2 && root.archive_id == archive->catalog.archive_id;
+    catalog_deinit(&root);
+    buf_deinit(&body);
+    if (is_sound || (result != Q_OK && result != Q_ENOTFOUND && result != Q_ECORRUPT)) {
+        return result;
+    }
+    return archive_put_catalog(archive, 0);
+}
+
+struct old_catalogs {
+    struct object_store *store;
+    char kept[ARCHIVE_NAME_SIZE];
+};
+
+static bool delete_old_catalog(void *context, const struct object_entry *entry)
+{
+    const struct old_catalogs *old = context;
+    return strcmp(entry->name, old->kept) < 0 &&
+           (entry->is_folder || object_store_delete(old->store, entry->name) == Q_OK);
+}
+
+int chain_writer_store_catalog(struct archive *archive)
+{
+    uint64_t last = 0;
+    int result = chain_find_catalog(archive, &last);
+    if (result == Q_OK) {
+        result = archive_put_catalog(archive, last + 1);
+    }
+    if (result != Q_OK) {
+        return result;
+    }
+    struct old_catalogs old = {.store = archive->store};
+    (void)archive_object_name(ENVELOPE_CATALOG, last + 1, old.kept);
+    /* The next call deletes what this one leaves. */
+    (void)object_store_list(archive->store, &(struct object_query){.prefix = ARCHIVE_CATALOGS},
+                            delete_old_catalog, &old);
+    return repair_root(archive);
+}

@@ -1,0 +1,108 @@
+/* `quorate backup DEST --retire`. DEST may also be the name that the cluster has for an archive, so
+ * that one whose destination is gone can be retired. */
+#include "base/err.h"
+#include "cli/backup/archive/archiver.h"
+#include "cli/backup/archive/objects.h"
+#include "cli/backup/log_client.h"
+#include "cli/backup/manifest.h"
+
+#include <inttypes.h>
+
+#define NAME_SIZE 64
+
+static const char *name_at(const json_t *archives, size_t index)
+{
+    const char *name = json_string_value(json_object_get(json_array_get(archives, index), "name"));
+    return name != NULL ? name : "";
+}
+
+static bool is_listed(const json_t *archives, const char *name)
+{
+    for (size_t i = 0; i < json_array_size(archives); i++) {
+        if (strcmp(name_at(archives, i), name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void suggest_names(const struct cluster_client *client, const json_t *archives)
+{
+    for (size_t i = 0; i < json_array_size(archives); i++) {
+        cluster_complain(client,
+                         "the cluster has not heard from archive %s for %" PRId64
+                         " s; if its destination is gone, run `quorate backup %s --retire`",
+                         name_at(archives, i),
+                         (int64_t)cluster_number(json_array_get(archives, i), "silent_ms") / 1000,
+                         name_at(archives, i));
+    }
+}
+
+/* `archives` are those that the cluster knows. False after a message. */
+static bool find_name(const struct cut_client *cuts,
+                      struct object_store *store,
+                      const json_t *archives,
+                      char out_name[NAME_SIZE])
+{
+    const struct cluster_client *client = &cuts->client;
+    const char *location = object_store_location(store);
+    char error[ARCHIVE_ERROR_SIZE];
+    struct archive *archive = archive_open(store, error);
+    if (archive == NULL && is_listed(archives, location)) {
+        (void)snprintf(out_name, NAME_SIZE, "%s", location);
+        return true;
+    }
+    if (archive == NULL) {
+        cluster_complain(client, "%s", error);
+        suggest_names(client, archives);
+        return false;
+    }
+    char unused[24];
+    uint64_t cluster_id = 0;
+    (void)snprintf(out_name, NAME_SIZE, "%016" PRIx64, archive->catalog.archive_id);
+    /* `quorate recover` gives the cluster a new id, but keeps its archives. */
+    const bool is_known =
+        is_listed(archives, out_name) ||
+        (manifest_read_hex(cluster_field(cuts->cluster, "cluster", unused), &cluster_id) &&
+         cluster_id == archive->catalog.cluster_id);
+    archive_close(archive);
+    if (!is_known) {
+        cluster_complain(client,
+                         "%s is the archive of another cluster: this one holds nothing for it",
+                         location);
+        return false;
+    }
+    if (object_store_lock(store) != Q_OK) {
+        cluster_complain(client, "%s", object_store_error(store));
+        return false;
+    }
+    return true;
+}
+
+static bool release(struct cut_client *cuts, const char *name)
+{
+    struct log_client log = {.cuts = cuts, .name = name};
+    const int result = log_client_release(&log);
+    if (result == Q_OK) {
+        cluster_complain(&cuts->client,
+                         "archive %s is retired; what it holds can still be restored", name);
+    } else if (result != Q_EINVAL) {
+        cluster_complain(&cuts->client, "the cluster has not answered: repeat the command");
+    }
+    return result == Q_OK;
+}
+
+enum cli_exit archiver_retire(const struct backup_request *request, struct object_store *store)
+{
+    struct cut_client cuts = {0};
+    char name[NAME_SIZE];
+    json_t *answer = cut_client_init(&cuts, &request->client)
+                         ? cluster_get(&request->client, "/v1/cluster/archives", "archives")
+                         : NULL;
+    const bool is_retired = answer != NULL &&
+                            find_name(&cuts, store, json_object_get(answer, "archives"), name) &&
+                            release(&cuts, name);
+    json_decref(answer);
+    cut_client_deinit(&cuts);
+    return is_retired ? CLI_OK : CLI_ERROR;
+}

@@ -1,0 +1,247 @@
+#!/usr/bin/python3
+"""The archive as a chain: spans, lost catalogs, rival writers, upgrades and counts of requests."""
+# takes: 35 s
+# time limit: 600 s
+import json
+import re
+import shutil
+import threading
+import time
+
+import released
+from archiver import LIMIT_S, Archiver, now_ms, url_of
+from harness import (QUORATE, Resp, Serve, case, contains, equal, expect, http_get, main, note, run,
+                     settled, wait_until)
+from s3_servers import MockS3
+from skewed_clocks import Skewed, library
+
+ONE_SHARD = ["--shards", 1]
+
+
+def write(cluster, *keys):
+    for key in keys:
+        equal(settled(cluster.resp(1), "SET", key, 1, limit_s=LIMIT_S), "OK")
+
+
+def keys_at(archiver, cluster, at, *flags):
+    name = f"copy{now_ms()}"
+    archiver.restore(at, "--keyspace", "default", "--as", name, *ONE_SHARD, *flags)
+    with Resp(cluster.resp(1), LIMIT_S) as client:
+        client.ok("SELECT", name)
+        return {key.decode() for key in client.ok("KEYS", "*")}
+
+
+def errors_of(archiver, *words):
+    code, out, errors = run([QUORATE, *words], LIMIT_S, env=archiver.env)
+    equal(code, 0, out + errors)
+    return errors
+
+
+def step_back(cluster, format_number):
+    """All clocks are an hour ahead for a moment. A later flush is undone with the listed words."""
+    def last_ms():
+        return archiver.listing()["ranges"][-1]["to_ms"]
+
+    clock = {"LD_PRELOAD": str(library), "WALL_CLOCK_FILE": str(cluster.clock_file(1)),
+             "ASAN_OPTIONS": "verify_asan_link_order=0"}
+    with Archiver(url_of(cluster) | clock) as archiver:
+        write(cluster, "early")
+        cluster.shift(cluster.all_nodes(), 3600000)
+        archiver.wait(lambda: last_ms() > now_ms() + 3000000, "the archive is ahead")
+        cluster.shift(cluster.all_nodes(), 0)
+        archiver.wait(lambda: last_ms() <= now_ms(), "a new span can be restored")
+        write(cluster, "late")
+        now_ms()
+        equal(settled(cluster.resp(1), "FLUSHDB", limit_s=LIMIT_S), "OK")
+        flushed_ms = now_ms()
+        archiver.wait(lambda: last_ms() > flushed_ms, "the flush is archived")
+        archiver.stop()
+    archiver.env = url_of(cluster)
+    found = archiver.listing()
+    equal(found["format"], format_number)
+    contains(found["ranges"][-1]["began"], "clock went back by")
+    text = archiver.backup("--list")
+    contains(text, "began: the cluster's clock went back")
+    ((at, span),) = re.findall(r"undo it with --at (\S+) --span (\d+)", text)
+    contains(archiver.restore(at, "--verify-only", code=1), f"--span {span}")
+    equal(keys_at(archiver, cluster, at, "--span", span), {"early", "late"})
+    equal(keys_at(archiver, cluster, at, "--span", found["ranges"][0]["span"]), {"early"})
+    archiver.backup("--verify")
+
+
+@case("when time goes back a span begins, and a time in two spans needs --span")
+def time_goes_back():
+    with Skewed([0, 0, 0], shards=1) as cluster:
+        cluster.start_all()
+        step_back(cluster, 2)
+
+
+@case("time that goes back begins a span in format 1 too", long_only=True)
+def time_goes_back_in_format_1():
+    with Skewed([0, 0, 0], shards=1) as cluster:
+        cluster.program = released.program("0.4.0")
+        cluster.start_all()
+        step_back(cluster, 1)
+
+
+@case("an archive without its catalogs is restored and rebuilt, and its end is called unproven")
+def lost_catalogs():
+    with Serve(1, ONE_SHARD) as cluster:
+        cluster.start_all()
+        with Archiver(url_of(cluster)) as archiver:
+            write(cluster, "first")
+            archiver.stop()
+        sound = archiver.listing()
+        equal((sound["format"], sound["end_unproven"]), (2, False))
+        contains(errors_of(archiver, "backup", archiver.destination, "--rebuild-catalog"), "sound")
+        (archiver.destination / "archive.catalog").unlink()
+        shutil.rmtree(archiver.destination / "catalogs")
+        equal(archiver.listing(), sound | {"end_unproven": True})
+        contains(errors_of(archiver, "restore", archiver.destination, "--verify-only"), "unproven")
+        equal(keys_at(archiver, cluster, "latest"), {"first"})
+        contains(archiver.backup("--verify", code=1), "--rebuild-catalog")
+        for flag in ("--rebuild-catalog", "--verify", "--list"):
+            contains(errors_of(archiver, "backup", archiver.destination, flag), "unproven")
+        write(cluster, "second")
+        with archiver:
+            archiver.stop()
+        equal((archiver.listing()["gaps"], archiver.listing()["end_unproven"]), ([], False))
+        equal(keys_at(archiver, cluster, "latest"), {"first", "second"})
+
+
+@case("a commit of a dead archiver that arrives late does not count")
+def late_request():
+    is_sent, may_arrive = threading.Event(), threading.Event()
+    late = []
+
+    def delay_one_commit(request):
+        if request.operation == "put" and request.key.endswith(".segment") and not late:
+            late.append(request.key)
+            is_sent.set()
+            may_arrive.wait(LIMIT_S)
+
+    def note_condition(request, original):
+        answer = original(request)
+        if may_arrive.is_set() and request.key == late[0] and request.operation == "put":
+            late.append(answer and answer.status)
+        return answer
+
+    with Serve(1, ONE_SHARD) as cluster, MockS3() as s3:
+        cluster.start_all()
+        with Archiver(url_of(cluster) | s3.env, destination=s3.url("archive")) as archiver:
+            s3.fault_for = delay_one_commit
+            write(cluster, "first")
+            archiver.wait(is_sent.is_set, "a commit is on its way")
+        write(cluster, "second")
+        with archiver:
+            original = s3.failed_condition
+            s3.failed_condition = lambda request: note_condition(request, original)
+            may_arrive.set()
+            archiver.wait(lambda: len(late) > 1, "the late commit arrives")
+            equal(late[1], 412)
+            archiver.stop()
+        archiver.backup("--verify")
+        equal(keys_at(archiver, cluster, "latest"), {"first", "second"})
+
+
+@case("an archive of 0.4.0 goes on without a gap, and refuses 0.4.0 once it is in format 2",
+      long_only=True)
+def upgrade():
+    with released.Mixed(1, ONE_SHARD) as cluster:
+        cluster.release = "0.4.0"
+        cluster.start_released(1)
+        cluster.wait_ready()
+        old = Archiver(url_of(cluster))
+        old.program = released.program("0.4.0")
+        new = Archiver(url_of(cluster), destination=old.destination)
+        keys, history = set(), []
+
+        def follow(archiver, key):
+            write(cluster, key)
+            keys.add(key)
+            history.append((archiver.catch_up(), set(keys)))
+
+        for archiver, key in ((old, "old"), (new, "new"), (old, "old again")):
+            with archiver:
+                follow(archiver, key)
+                archiver.stop()
+            equal(new.listing()["format"], 1)
+        cluster.processes[1].stop()
+        cluster.start_all()
+        with new:
+            follow(new, "before finalizing")
+            wait_until(lambda: run([QUORATE, "upgrade", "finalize"], env=new.env)[0] == 0,
+                       LIMIT_S, "the upgrade is finalized")
+            new.wait(lambda: new.listing()["format"] == 2, "the archive is in format 2")
+            follow(new, "after finalizing")
+        contains(old.backup("--follow", code=1), "format of a later release")
+        equal((new.listing()["gaps"], len(new.listing()["bases"])), ([], 1))
+        new.backup("--verify")
+        for at, expected in history:
+            equal(keys_at(new, cluster, at), expected)
+
+
+@case("a flush is listed under the name that its keyspace had, also around a swap")
+def swapped():
+    with Serve(1, ONE_SHARD) as cluster:
+        cluster.start_all()
+        with Resp(cluster.resp(1), LIMIT_S) as client:
+            client.ok("SELECT", 1)
+            client.ok("SET", "key", 1)
+            with Archiver(url_of(cluster)) as archiver:
+                archiver.stop()
+            for command in (["FLUSHDB"], ["SWAPDB", 0, 1], ["FLUSHDB"]):
+                client.ok(*command)
+                now_ms()
+        with archiver:
+            archiver.catch_up()
+        equal([event["keyspace"] for event in archiver.listing()["events"]], ["db1", "db1"])
+
+
+@case("an archive is retired after `recover`, and by its name once its destination is gone")
+def retire():
+    def known():
+        return {one["name"] for one in
+                json.loads(http_get(cluster.http(1), "/v1/cluster/archives")[2])["archives"]}
+
+    with Serve(3, ONE_SHARD) as cluster:
+        cluster.start_all()
+        with Archiver(url_of(cluster)) as kept, Archiver(url_of(cluster)) as deleted:
+            kept.stop()
+        names = [archiver.listing()["archive"] for archiver in (kept, deleted)]
+        shutil.rmtree(deleted.destination)
+        for process in cluster.processes.values():
+            process.stop()
+        directory, plan = ["--data-dir", cluster.data_directory(1)], cluster.directory / "plan.json"
+        plan.write_text(run([QUORATE, "recover", "plan", *directory, "-o", "json"])[1])
+        equal(run([QUORATE, "recover", "apply", *directory, plan])[0], 0)
+        cluster.start(1)
+        cluster.wait_ready([1])
+        equal(known(), set(names))
+        kept.backup("--retire")
+        contains(deleted.backup("--retire", code=1), f"quorate backup {names[1]} --retire")
+        deleted.quorate("backup", names[1], "--retire")
+        equal(known(), set())
+
+
+@case("a busy cluster makes a PUT a second, and an idle one under 10,000 a day", long_only=True)
+def requests():
+    def puts_a_second(seconds, action):
+        count, began = len(s3.requests("put")), time.monotonic()
+        while time.monotonic() < began + seconds:
+            action()
+            time.sleep(0.1)
+        return (len(s3.requests("put")) - count) / (time.monotonic() - began)
+
+    with Serve(1, ONE_SHARD) as cluster, MockS3() as s3:
+        cluster.start_all()
+        with Archiver(url_of(cluster) | s3.env, destination=s3.url("archive")):
+            busy = puts_a_second(20, lambda: write(cluster, "key"))
+            puts_a_second(80, lambda: None)
+            idle = puts_a_second(60, lambda: None) * 86400
+        note(f"{busy:.2f} PUTs a second when busy, and {idle:.0f} a day when idle")
+        expect(0 < busy < 1.2 and 0 < idle < 10000, (busy, idle))
+
+
+if __name__ == "__main__":
+    main()
