@@ -1,6 +1,7 @@
 /* Runs operations of cli/backup/store for s3_store_test.py, until one fails.
  *
- * usage: object_tool LOCATION [--key FILE | --addressing STYLE | --timeout MS]... OPERATION...
+ * usage: object_tool LOCATION [--key FILE | --addressing STYLE | --part-size BYTES | --timeout
+ * MS]... OPERATION...
  */
 #include "base/check.h"
 #include "base/err.h"
@@ -86,6 +87,13 @@ static int lock_or_sweep(struct object_store *store, char **words)
     return strcmp(words[0], "lock") == 0 ? object_store_lock(store) : object_store_sweep(store);
 }
 
+/* FENCE */
+static int renew_on_demand(struct object_store *store, char **words)
+{
+    object_store_renew_on_demand(store, words[1]);
+    return Q_OK;
+}
+
 /* FILE */
 static int await_file(struct object_store *store, char **words)
 {
@@ -111,6 +119,7 @@ static const struct operation {
                   {"delete", 1, delete_object},
                   {"lock", 0, lock_or_sweep},
                   {"sweep", 0, lock_or_sweep},
+                  {"on-demand", 1, renew_on_demand},
                   {"await", 1, await_file}};
 
 static const struct operation *find_operation(const char *name)
@@ -133,6 +142,8 @@ int main(int argc, char **argv)
             options.key_file = argv[at + 1];
         } else if (strcmp(argv[at], "--addressing") == 0) {
             options.s3_addressing = argv[at + 1];
+        } else if (strcmp(argv[at], "--part-size") == 0) {
+            options.s3_part_size = number(argv[at + 1]);
         } else {
             options.s3_timeout_ms = number(argv[at + 1]);
         }

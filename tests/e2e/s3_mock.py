@@ -16,6 +16,7 @@ BUCKET = "backups"
 REGION = "us-east-1"
 ACCESS_KEY = "test-access-key"
 SECRET_KEY = "test/secret+key:%41"
+ROLE = "arn:aws:iam::123456789012:role/back+up"
 PART_SIZE_MIN = 5 << 20
 
 Object = collections.namedtuple("Object", "body etag metadata written")
@@ -62,6 +63,11 @@ def error(status, code, message="injected", **fields):
     return document("Error", Code=code, Message=message, **fields)._replace(status=status)
 
 
+def sts_error(status, code, message="injected"):
+    answer = document("ErrorResponse", element("Error", Code=code, Message=message))
+    return answer._replace(status=status)
+
+
 def etag_of(body):
     return f'"{hashlib.md5(body).hexdigest()}"'
 
@@ -71,6 +77,8 @@ def metadata_of(request):
 
 
 def operation_of(method, key, query, headers):
+    if not key and method == "POST":
+        return "assume_role"
     if not key:
         return "list_uploads" if "uploads" in query else "list"
     if "uploadId" in query:
@@ -88,7 +96,9 @@ class Bucket:
         self.session_token = None
         self.region = REGION
         self.page_size = 1000
-        self.conditions = "honoured"  # Or "ignored", or "refused".
+        self.conditions = "honoured"  # Or "ignored", "refused", "unquoted" or "failing".
+        self.web_token = None  # The one that the bucket's STS accepts.
+        self.session_s = 3600  # The lifetime that STS states.
         self.faults = {}  # By operation: a list with one fault, or None, for each coming request.
         self.fault_for = lambda request: None  # Asked when that list is empty.
         self.log = []  # The requests, without their bodies.
@@ -110,6 +120,8 @@ class Bucket:
 
     def refusal(self, method, target, request):
         headers = request.headers
+        if request.operation == "assume_role":
+            return error(400, "SignedRequest") if "authorization" in headers else None
         given = headers["authorization"]
         if f"/{self.region}/s3/" not in given:
             return error(400, "AuthorizationHeaderMalformed", Region=self.region)
@@ -137,8 +149,22 @@ class Bucket:
             return error(501, "NotImplemented")
         if request.key not in self.objects:
             return error(404, "NoSuchKey") if wanted else None
-        is_met = wanted == self.objects[request.key].etag
+        etag = self.objects[request.key].etag
+        is_met = wanted == {"unquoted": etag.strip('"'), "failing": ""}.get(self.conditions, etag)
         return None if is_met else error(412, "PreconditionFailed")
+
+    def on_assume_role(self, request):
+        """Each session replaces the one before."""
+        form = dict(parse_qsl(request.body.decode()))
+        if (form["Action"], form["RoleArn"], form["WebIdentityToken"]) != (
+                "AssumeRoleWithWebIdentity", ROLE, self.web_token):
+            return sts_error(400, "InvalidIdentityToken", f"{form['WebIdentityToken']} is wrong")
+        self.session_token = f"secret-token+/={len(self.log)}"
+        end = time.strftime("%Y-%m-%dT%H:%M:%S.000Z", time.gmtime(time.time() + self.session_s))
+        credentials = element("Credentials", AccessKeyId=ACCESS_KEY, SecretAccessKey=self.secret,
+                              SessionToken=self.session_token, Expiration=end)
+        return document("AssumeRoleWithWebIdentityResponse",
+                        element("AssumeRoleWithWebIdentityResult", credentials))
 
     def on_put(self, request):
         self.store(request.key, request.body, metadata_of(request))
@@ -255,7 +281,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
     def serve(self):
         bucket = self.server.bucket
         name, request = self.read_request()
-        fault = bucket.next_fault(request) if name == BUCKET else error(404, "NoSuchBucket")
+        is_known = name == BUCKET or request.operation == "assume_role"
+        fault = bucket.next_fault(request) if is_known else error(404, "NoSuchBucket")
         self.close_connection = isinstance(fault, str)
         if fault is STALL:
             self.rfile.read(1)

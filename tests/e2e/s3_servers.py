@@ -24,17 +24,18 @@ class S3Server:
         self.port = port
         self.endpoint = f"{scheme}://127.0.0.1:{port}"
         self.env = {**{name: "" for name in os.environ if name.startswith("AWS_")},
-                    "AWS_ENDPOINT_URL": self.endpoint, "AWS_ACCESS_KEY_ID": ACCESS_KEY,
+                    "AWS_ENDPOINT_URL": self.endpoint, "AWS_ENDPOINT_URL_STS": self.endpoint,
+                    "AWS_ACCESS_KEY_ID": ACCESS_KEY,
                     "AWS_SECRET_ACCESS_KEY": SECRET_KEY, "AWS_CONFIG_FILE": os.devnull,
                     "AWS_SHARED_CREDENTIALS_FILE": os.devnull, "no_proxy": "*"}
 
     def url(self, prefix=""):
         return f"s3://{BUCKET}/{prefix}"
 
-    def request(self, method, key="", body=b"", query=""):
+    def request(self, method, key="", body=b"", query="", headers=None):
         """The body of a successful answer; ValueError otherwise."""
         target = f"/{BUCKET}/{quote(key)}" + (f"?{query}" if query else "")
-        headers = {"host": f"127.0.0.1:{self.port}",
+        headers = {**(headers or {}), "host": f"127.0.0.1:{self.port}",
                    "x-amz-content-sha256": hashlib.sha256(body).hexdigest(),
                    "x-amz-date": time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())}
         headers["authorization"] = authorization(method, target, headers, SECRET_KEY, REGION)
@@ -57,7 +58,10 @@ class S3Server:
 
 
 class Minio(S3Server):
-    def __init__(self):
+    """A `locked` bucket has versions, and Object Lock keeps each for a day."""
+
+    def __init__(self, locked=False):
+        self.locked = locked
         self.program = harness.need("minio")
         super().__init__(harness.free_base_port(1))
         self.directory = harness.new_directory()
@@ -76,8 +80,20 @@ class Minio(S3Server):
 
     def __enter__(self):
         self.start()
-        harness.wait_until(lambda: self.request("PUT") is not None, 60, "MinIO makes a bucket")
+        headers = {"x-amz-bucket-object-lock-enabled": str(self.locked).lower()}
+        harness.wait_until(lambda: self.request("PUT", headers=headers) is not None, 60,
+                           "MinIO makes a bucket")
+        if self.locked:
+            rule = (b"<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule>"
+                    b"<DefaultRetention><Mode>COMPLIANCE</Mode><Days>1</Days></DefaultRetention>"
+                    b"</Rule></ObjectLockConfiguration>")
+            self.request("PUT", body=rule, query="object-lock=")
         return self
+
+    def versions(self):
+        """The key of each of the first thousand versions, without delete markers."""
+        page = ElementTree.fromstring(self.request("GET", query="versions="))
+        return [item.findtext("{*}Key") for item in page.findall("{*}Version")]
 
     def __exit__(self, *ignored):
         self.process.kill()

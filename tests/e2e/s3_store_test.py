@@ -5,11 +5,12 @@ import json
 import pathlib
 import random
 import signal
+import time
 
 import harness
 from harness import case, contains, equal, expect, wait_until
-from s3_mock import (ACCESS_KEY, CUT, DROP, LOSE_ANSWER, SECRET_KEY, STALL, Answer, Upload,
-                     document, element, error)
+from s3_mock import (ACCESS_KEY, CUT, DROP, LOSE_ANSWER, ROLE, SECRET_KEY, STALL, Answer, Upload,
+                     document, element, error, sts_error)
 from s3_servers import Minio, MockS3
 from tls_harness import Authority
 
@@ -41,11 +42,11 @@ def names(listing):
     return [line.split("\t")[0] for line in listing.splitlines()]
 
 
-def holder(s3, *words):
+def holder(s3, *words, first=()):
     """A process that has taken the lock, and a file whose creation makes it go on with `words`."""
     directory = harness.new_directory()
-    process = harness.Process([TOOL, s3.url("p"), "lock", "await", directory / "go", *words],
-                              directory, env=s3.env, cwd=HOME)
+    process = harness.Process([TOOL, s3.url("p"), "lock", *first, "await", directory / "go",
+                               *words], directory, env=s3.env, cwd=HOME)
     wait_until(lambda: process.stdout() or not process.is_running(), 90, "the lock is taken")
     expect(process.is_running(), process.stderr)
     return process, directory / "go"
@@ -95,6 +96,25 @@ def _():
         check_listings(s3)
         check_takeover(s3)
         get(s3, "x", env={"AWS_SECRET_ACCESS_KEY": "wrong"}, fails="SignatureDoesNotMatch")
+
+
+@case("so does a versioned bucket of MinIO with Object Lock, where deleted names can be used again")
+def _():
+    with Minio(locked=True) as s3:
+        check_objects(s3)
+        check_listings(s3)
+        check_takeover(s3)
+        tool(s3, "lock", "create", "small", "small")
+        equal(s3.versions().count("p/small"), 2)
+
+
+@case("a given part size holds for every part but the last")
+def _():
+    with MockS3() as s3:
+        (HOME / "larger").write_bytes(bytes(10 * MIB + 1))
+        tool(s3, "--part-size", 5 * MIB, "create", "x", "larger")
+        equal([int(part.headers["content-length"]) for part in s3.requests("part")],
+              [5 * MIB, 5 * MIB, 1])
 
 
 @case("the mock does the same with encryption and with pages of two entries")
@@ -240,6 +260,56 @@ def _():
              env={"AWS_ACCESS_KEY_ID": "", "AWS_SHARED_CREDENTIALS_FILE": "credentials"})
 
 
+def web_identity(s3, token):
+    """Rotates the token, and returns the variables that name it."""
+    s3.web_token = token
+    (HOME / "token").write_text(token + "\n")
+    return {"AWS_ACCESS_KEY_ID": "", "AWS_SECRET_ACCESS_KEY": "", "AWS_ROLE_ARN": ROLE,
+            "AWS_WEB_IDENTITY_TOKEN_FILE": str(HOME / "token")}
+
+
+@case("web identity gives one session to all connections, and a new one when S3 refuses it")
+def _():
+    def revoke():
+        s3.session_token = "another"
+        web_identity(s3, "second")
+    with MockS3() as s3:
+        env = web_identity(s3, "first+&=")
+        s3.faults["assume_role"] = [DROP, sts_error(400, "Throttling"),
+                                    sts_error(400, "ExpiredTokenException")]
+        s3.faults["delete"] = [revoke]
+        tool(s3, "lock", "create", "x", "small", "copy", "y", "", "x", "delete", "x", env=env)
+        equal((list(s3.objects), len(s3.requests("assume_role"))), (["p/y"], 5))
+
+
+@case("web identity is renewed before it expires, and outlasts a failed renewal")
+def _():
+    def let_half_pass():
+        web_identity(s3, "second")
+        time.sleep(s3.session_s / 2)
+    with MockS3() as s3:
+        s3.session_s = 4
+        s3.faults["put"] = [let_half_pass]
+        tool(s3, "create", "x", "small", "create", "y", "small", env=web_identity(s3, "first"))
+        equal([entry.operation for entry in s3.log], ["assume_role", "put"] * 2)
+        s3.faults = {"put": [let_half_pass], "assume_role": [None, sts_error(503, "Unavailable")]}
+        tool(s3, "replace", "x", "small", "delete", "y", env=web_identity(s3, "first"))
+        equal((list(s3.objects), s3.faults["assume_role"]), (["p/x"], []))
+
+
+@case("a refused web identity names the role and the cause, but not the token")
+def _():
+    with MockS3() as s3:
+        env = web_identity(s3, "secret-token")
+        s3.web_token = "another"
+        get(s3, "x", env=env,
+            fails=f"{ROLE} cannot be assumed at {s3.endpoint}: HTTP 400 InvalidIdentityToken")
+        s3.faults["assume_role"] = [document("html")]
+        get(s3, "x", env=env, fails="HTTP 200 without valid credentials")
+        get(s3, "x", "--timeout", 1, env=web_identity(s3, ""), fails="token is empty")
+        equal(s3.requests("get"), [])
+
+
 @case("a TLS server is verified against the given CA")
 def _():
     files = Authority().directory
@@ -253,7 +323,7 @@ def _():
     def foreign(count, age_s=0):
         lock = {"token": "t", "host": "db9", "pid": 99999999, "pid_space": "x", "count": count}
         s3.store("p/.lock", json.dumps(lock).encode(), age_s=age_s)
-    for conditions in ("honoured", "ignored", "refused"):
+    for conditions in ("honoured", "ignored", "refused", "unquoted"):
         with MockS3() as s3:
             s3.conditions = conditions
             s3.faults["get"] = [lambda: foreign(1), lambda: foreign(2)]
@@ -265,8 +335,68 @@ def _():
             s3.faults["put"] = [LOSE_ANSWER]
             tool(s3, "lock", "create", "x", "small")
             equal(list(s3.objects), ["p/x"])
-            if conditions != "ignored":
-                tool(s3, "create", "x", "empty", fails="exists already")
+            tool(s3, "lock", "create", "x", "empty", fails="exists already")
+
+
+@case("a server on which the lease could not be renewed is refused at the start")
+def _():
+    with MockS3() as s3:
+        s3.conditions = "failing"
+        tool(s3, "lock", "create", "x", "small", fails="refuses its own ETag in If-Match, with and")
+        equal(s3.objects, {})
+        s3.faults["put"] = [error(412, "PreconditionFailed")] * 2
+        tool(s3, "lock", fails="refuses If-None-Match for an object that does not exist")
+
+
+@case("a lock that is renewed on demand is not taken over for its age, but once asked in vain")
+def _():
+    def foreign(count, on_demand=True):
+        lock = {"token": "t", "host": "db9", "pid": 7, "on_demand": on_demand, "count": count}
+        s3.store("p/.lock", json.dumps(lock).encode(), age_s=3600)
+
+    def let_time_pass():
+        lock = json.loads(s3.objects["p/.lock"].body)
+        equal((lock["token"], lock["on_demand"]), ("t", False))
+        s3.store("p/.lock", s3.objects["p/.lock"].body, age_s=60)
+    with MockS3() as s3:
+        for answers in ([None, lambda: foreign(2)], [None, None, lambda: foreign(2)]):
+            foreign(1)
+            s3.faults["get"] = answers
+            tool(s3, "lock", fails="by process 7 on db9")
+        s3.faults["get"] = [None, None, let_time_pass]
+        tool(s3, "lock")
+        equal((s3.objects, s3.faults["get"]), ({}, []))
+
+
+@case("a holder that renews on demand writes only when asked, and is fenced after a pause",
+      long_only=True)
+def _():
+    def await_reads(count):
+        wanted = len(s3.requests("get")) + count
+        wait_until(lambda: len(s3.requests("get")) >= wanted, 120, "the lock is read")
+
+    def await_mark():
+        wait_until(lambda: "p/.lock" in s3.objects and json.loads(
+            s3.objects["p/.lock"].body)["on_demand"], 60, "the lock is marked")
+    with MockS3() as s3:
+        s3.conditions = "unquoted"
+        s3.store("p/fence", b"x")
+        first, go = holder(s3, "create", "x", "small", first=("on-demand", "fence"))
+        await_mark()
+        put_count = len(s3.requests("put"))
+        await_reads(2)
+        equal(len(s3.requests("put")), put_count)
+        tool(s3, "lock", fails=f"by process {first.pid}")
+        del s3.objects["p/.lock"]  # As release 0.4.0 does when it meets the fence.
+        await_mark()
+        first.send_signal(signal.SIGSTOP)
+        second, _ = holder(s3)
+        go.touch()
+        first.send_signal(signal.SIGCONT)
+        equal(first.wait(60), 3)
+        contains(first.stderr(), "another backup has taken it over")
+        expect("p/x" not in s3.objects)
+        second.kill()
 
 
 @case("a holder that was paused beyond its lease writes nothing more", long_only=True)

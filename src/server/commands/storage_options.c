@@ -20,6 +20,7 @@ struct object_store_options storage_options_read(const struct options *options)
         .s3_ca_file = given_text(options, "s3-ca-file"),
         .s3_credentials_file = given_text(options, "s3-credentials-file"),
         .s3_profile = given_text(options, "s3-profile"),
+        .s3_part_size = options_number(options, "s3-part-size"),
         .s3_timeout_ms = options_number(options, "s3-timeout-ms"),
     };
 }

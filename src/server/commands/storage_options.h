@@ -22,6 +22,8 @@
      "AWS credentials file (default: $AWS_ACCESS_KEY_ID, or ~/.aws/credentials)", 0, 0, NULL},     \
     {"s3-profile", OPTION_TEXT, false, "",                                                         \
      "profile in the AWS files (default: $AWS_PROFILE, or default)", 0, 0, NULL},                  \
+    {"s3-part-size", OPTION_SIZE, false, "0",                                                      \
+     "size of every part of an upload, from 5M; with 0 the parts grow", 0, 1 << 30, NULL},         \
     {"s3-timeout-ms", OPTION_NUMBER, false, "60000",                                               \
      "how long to retry an S3 request that makes no progress", 1, 86400000, NULL}
 /* clang-format on */

@@ -194,6 +194,18 @@ int object_store_lock(struct object_store *store)
     return store->backend->lock(store);
 }
 
+void object_store_renew_on_demand(struct object_store *store, const char *fence)
+{
+    if (store->backend == &s3_backend && object_store_creates_atomically(store)) {
+        s3_lease_renew_on_demand(store, fence);
+    }
+}
+
+bool object_store_creates_atomically(const struct object_store *store)
+{
+    return store->backend != &s3_backend || !((const struct s3 *)store->state)->lacks_conditions;
+}
+
 int object_store_sweep(struct object_store *store)
 {
     return store->backend->sweep(store);

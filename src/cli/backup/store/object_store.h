@@ -45,6 +45,7 @@ struct object_store_options {
     const char *s3_ca_file;
     const char *s3_credentials_file;
     const char *s3_profile;
+    uint64_t s3_part_size;  /* Of every part of an upload. By default they grow. */
     uint64_t s3_timeout_ms; /* How long a request is retried without progress. */
 };
 
@@ -74,6 +75,13 @@ bool object_store_is_encrypted(const struct object_store *store);
  * has made from the locked one.
  */
 int object_store_lock(struct object_store *store);
+/* From now on the lease on S3 is rewritten only when another process asks for it, instead of every
+ * 10 s. Release 0.4.0 does not ask, so `fence`, a constant, names an object that stops it from
+ * writing. Does nothing for a directory, or for a server that lacks conditional writes. */
+void object_store_renew_on_demand(struct object_store *store, const char *fence);
+/* False if object_store_lock has found that the server ignores or refuses conditional writes. Then
+ * only the lease keeps two writers apart. */
+bool object_store_creates_atomically(const struct object_store *store);
 /* Discards what killed writers have left, at any depth: temporary files and unfinished uploads.
  * Call it under the lock, before writing. */
 int object_store_sweep(struct object_store *store);

@@ -22,9 +22,13 @@ static int open_store(struct object_store *store, const struct object_store_opti
 {
     struct s3 *s3 = heap_alloc(sizeof *s3);
     store->state = s3;
-    return s3_config_load(&s3->connection.config, store->location, options, store->error)
-               ? Q_OK
-               : Q_EINVAL;
+    if (!s3_config_load(&s3->connection.config, store->location, options, store->error)) {
+        return Q_EINVAL;
+    }
+    if (s3_config_has_web_identity(&s3->connection.config)) {
+        s3->identity = s3_identity_new();
+    }
+    return Q_OK;
 }
 
 static void clone_store(struct object_store *store)
@@ -32,6 +36,8 @@ static void clone_store(struct object_store *store)
     const struct s3 *original = store->state;
     struct s3 *s3 = heap_alloc(sizeof *s3);
     s3->connection.config = original->connection.config;
+    s3->lacks_conditions = original->lacks_conditions;
+    s3->identity = s3_identity_share(original->identity);
     s3_lease_share(s3, original);
     store->state = s3;
 }
@@ -47,6 +53,7 @@ static void close_store(struct object_store *store)
 {
     struct s3 *s3 = store->state;
     s3_lease_drop(s3);
+    s3_identity_drop(s3->identity);
     s3_connection_deinit(&s3->connection);
     heap_free(s3);
 }

@@ -3,17 +3,19 @@
 #define Q_CLI_BACKUP_STORE_S3_H
 
 #include "cli/backup/store/backend.h"
-#include "cli/backup/store/s3_http.h"
+#include "cli/backup/store/s3_identity.h"
 
 #define S3_KEY_SIZE       (PATH_MAX + OBJECT_NAME_SIZE)
 #define S3_PART_COUNT_MAX 10000
+#define S3_WITHHELD       "(withheld, because it quotes a secret)"
 
 /* The state of a store. */
 struct s3 {
     struct s3_connection connection;
-    bool lacks_conditions;  /* The server has answered a conditional write with 501. */
+    bool lacks_conditions;  /* The server ignores conditional writes, or answers 501. */
     struct s3_lease *lease; /* Counted reference; NULL = none. */
     bool owns_lease;
+    struct s3_identity *identity; /* Counted reference; NULL without web identity. */
 };
 
 extern const struct object_backend s3_backend;
@@ -37,7 +39,7 @@ int s3_append(void *handle, struct bytes bytes);
 int s3_commit(void *handle);
 void s3_close_writer(void *handle);
 /* The size of the part that follows so many others. */
-size_t s3_part_size(size_t part_count);
+size_t s3_part_size(const struct s3_config *config, size_t part_count);
 /* Best effort; the store's error stays as it is. */
 void s3_abort_upload(struct object_store *store, const char *name, const char *upload_id);
 
@@ -62,6 +64,7 @@ int s3_sweep(struct object_store *store);
 int s3_lease_acquire(struct object_store *store);
 /* Q_OK if the lease is still held; renews it first if it is about to expire. */
 int s3_lease_check(struct object_store *store);
+void s3_lease_renew_on_demand(struct object_store *store, const char *fence);
 void s3_lease_share(struct s3 *s3, const struct s3 *original);
 /* Drops the reference, and releases the lease if this store took it. */
 void s3_lease_drop(struct s3 *s3);

@@ -42,7 +42,8 @@ static bool is_transient(const struct s3_config *config, const struct s3_respons
     const long status = response->status;
     const bool is_garbled = status == 200 && response->xml == NULL;
     const bool awaits_rotation =
-        config->credentials_file[0] != '\0' && s3_response_has_code(response, "ExpiredToken");
+        (config->credentials_file[0] != '\0' || s3_config_has_web_identity(config)) &&
+        s3_response_has_code(response, "ExpiredToken");
     return is_garbled || awaits_rotation || status == 408 || status == 429 ||
            (status >= 500 && status != 501 && status != 507);
 }
@@ -53,7 +54,7 @@ static const char *without_secrets(const struct s3_credentials *credentials, con
     const bool has_secret =
         strstr(text, credentials->secret_key) != NULL ||
         (credentials->session_token[0] != '\0' && strstr(text, credentials->session_token) != NULL);
-    return has_secret ? "(withheld, because it quotes a secret)" : text;
+    return has_secret ? S3_WITHHELD : text;
 }
 
 static void append_hint(struct buf *text,
@@ -66,6 +67,11 @@ static void append_hint(struct buf *text,
         buf_append_format(text, "; give --s3-region %.64s", region);
     } else if (s3_response_has_code(response, "RequestTimeTooSkewed")) {
         buf_append_text(text, "; check this machine's clock");
+    } else if (s3_response_has_code(response, "InvalidPart")) {
+        buf_append_text(text, "; if the server needs parts of equal size, give --s3-part-size");
+    } else if (response->status == 403 && s3_config_has_web_identity(config)) {
+        buf_append_format(text, "; the credentials are those of the role %.200s",
+                          config->web_identity.role_arn);
     } else if (response->status == 403 && config->credentials_file[0] != '\0') {
         buf_append_format(text, "; the credentials are [%s] of %.200s", config->profile,
                           config->credentials_file);
@@ -128,11 +134,19 @@ static int exchange(struct object_store *store,
     char key[S3_KEY_SIZE];
     s3_key(store, request->name, key);
     (void)s3_config_refresh(&s3->connection.config);
+    int err = s3_identity_log_in(store);
+    if (err != Q_OK) {
+        s3_response_clear(response);
+        return err;
+    }
     s3_http_exchange(&s3->connection, request->name[0] != '\0' ? key : "", request, response);
     if (is_success(request, response)) {
         return Q_OK;
     }
-    const int err = report(store, request, response);
+    if (s3_response_has_code(response, "ExpiredToken")) {
+        s3_identity_expire(store);
+    }
+    err = report(store, request, response);
     /* The credentials may have been rotated while the request was under way. */
     return err == Q_EINVAL && s3_config_refresh(&s3->connection.config) ? Q_EUNAVAILABLE : err;
 }

@@ -14,7 +14,12 @@
 #define FILE_SIZE_MAX      ((size_t)4 * 1024 * 1024)
 #define DEFAULT_REGION     "us-east-1"
 #define DEFAULT_TIMEOUT_MS 60000
-#define ENDPOINT_SIZE      512
+#define PART_SIZE_MIN      ((uint64_t)5 * 1024 * 1024)
+#define PART_SIZE_MAX      ((uint64_t)1024 * 1024 * 1024)
+/* Cloudflare R2 refuses an upload whose parts differ in size. */
+#define R2_DOMAIN     ".r2.cloudflarestorage.com"
+#define R2_PART_SIZE  ((size_t)32 * 1024 * 1024)
+#define ENDPOINT_SIZE 512
 /* S3 allows keys of 1,024 bytes, of which a name may take half. */
 #define PREFIX_SIZE_MAX  500
 #define LABEL_CHARACTERS "abcdefghijklmnopqrstuvwxyz0123456789-"
@@ -30,6 +35,7 @@ struct loader {
     const struct object_store_options *options;
     struct aws_file credentials;
     struct aws_file settings;
+    bool is_amazon; /* No S3 endpoint was given. */
     char *error;
 };
 
@@ -49,8 +55,7 @@ static bool consists_of(const char *text, const char *characters)
     return text[0] != '\0' && text[strspn(text, characters)] == '\0';
 }
 
-/* False if the value does not fit, or has a control character, which could end an HTTP header. */
-static bool copy_value(struct bytes value, char *out, size_t size)
+bool s3_config_copy_value(struct bytes value, char *out, size_t size)
 {
     value = text_trim(value);
     memset(out, 0, size);
@@ -125,8 +130,8 @@ static bool read_aws_file(struct loader *loader,
 static bool load_profile(struct loader *loader)
 {
     const char *profile = or_variable(loader->options->s3_profile, "AWS_PROFILE");
-    if (!copy_value(bytes_of_text(profile != NULL ? profile : "default"), loader->config->profile,
-                    sizeof loader->config->profile)) {
+    if (!s3_config_copy_value(bytes_of_text(profile != NULL ? profile : "default"),
+                              loader->config->profile, sizeof loader->config->profile)) {
         return refuse(loader, "the name of the AWS profile is not valid");
     }
     const char *path =
@@ -175,7 +180,7 @@ static const char *read_credentials(const struct buf *file,
         const struct bytes value =
             file != NULL ? s3_profile_setting(buf_bytes(file), profile, fields[i].name)
                          : bytes_of_text(variable != NULL ? variable : "");
-        if (!copy_value(value, fields[i].value, fields[i].size) ||
+        if (!s3_config_copy_value(value, fields[i].value, fields[i].size) ||
             (fields[i].is_required && fields[i].value[0] == '\0')) {
             return fields[i].name;
         }
@@ -183,12 +188,78 @@ static const char *read_credentials(const struct buf *file,
     return NULL;
 }
 
+/* An endpoint without a scheme means HTTPS. NULL if it is malformed. */
+static const char *find_host(const char *endpoint, const char **out_scheme)
+{
+    const char *scheme = strncasecmp(endpoint, "http://", 7) == 0 ? "http://" : "https://";
+    const char *host =
+        endpoint + (strncasecmp(endpoint, scheme, strlen(scheme)) == 0 ? strlen(scheme) : 0);
+    if (!consists_of(host, NAME_CHARACTERS ":[]/") || host[0] == '/' ||
+        strstr(host, "//") != NULL) {
+        return NULL;
+    }
+    *out_scheme = scheme;
+    return host;
+}
+
+static void amazon_endpoint(const char *service, const char *region, char out[ENDPOINT_SIZE])
+{
+    (void)snprintf(out, ENDPOINT_SIZE, "%s.%s.amazonaws.com%s", service, region,
+                   strncmp(region, "cn-", 3) == 0 ? ".cn" : "");
+}
+
+/* A token that is meant for another S3 server must not be sent to Amazon. */
+static bool load_sts_endpoint(struct loader *loader)
+{
+    struct s3_config *config = loader->config;
+    const char *given = or_variable(or_variable(NULL, "AWS_ENDPOINT_URL_STS"), "AWS_ENDPOINT_URL");
+    char endpoint[ENDPOINT_SIZE];
+    const bool is_text =
+        s3_config_copy_value(or_setting(loader, given, "ENDPOINT_URL"), endpoint, sizeof endpoint);
+    if (is_text && endpoint[0] == '\0') {
+        if (!loader->is_amazon) {
+            return refuse(loader, "web identity with an S3 endpoint needs AWS_ENDPOINT_URL_STS");
+        }
+        amazon_endpoint("sts", config->region, endpoint);
+    }
+    const char *scheme = NULL;
+    const char *host = is_text ? find_host(endpoint, &scheme) : NULL;
+    if (host == NULL) {
+        return refuse(loader, "the STS endpoint must be http[s]://HOST[:PORT], without a login");
+    }
+    (void)snprintf(config->web_identity.sts_url, sizeof config->web_identity.sts_url, "%s%s",
+                   scheme, host);
+    return true;
+}
+
+static bool load_web_identity(struct loader *loader, const char *token_file)
+{
+    struct s3_web_identity *role = &loader->config->web_identity;
+    const char *arn = or_variable(NULL, "AWS_ROLE_ARN");
+    const char *name = or_variable(NULL, "AWS_ROLE_SESSION_NAME");
+    if (arn == NULL ||
+        !s3_config_copy_value(bytes_of_text(arn), role->role_arn, sizeof role->role_arn)) {
+        return refuse(loader, "the variable AWS_ROLE_ARN is missing or malformed");
+    }
+    if (!s3_config_copy_value(bytes_of_text(name != NULL ? name : "quorate"), role->session_name,
+                              sizeof role->session_name)) {
+        return refuse(loader, "the variable AWS_ROLE_SESSION_NAME is malformed");
+    }
+    /* The value is not quoted, because it may be the token itself. */
+    if (access(token_file, R_OK) != 0) {
+        return refuse(loader, "the file that AWS_WEB_IDENTITY_TOKEN_FILE names cannot be read: %s",
+                      strerror(errno));
+    }
+    (void)snprintf(role->token_file, sizeof role->token_file, "%s", token_file);
+    return load_sts_endpoint(loader);
+}
+
 static bool load_credentials(struct loader *loader)
 {
     struct s3_config *config = loader->config;
     const bool names_file = loader->options->s3_credentials_file != NULL;
-    if (!names_file && loader->options->s3_profile == NULL &&
-        or_variable(NULL, "AWS_ACCESS_KEY_ID") != NULL) {
+    const bool uses_variables = !names_file && loader->options->s3_profile == NULL;
+    if (uses_variables && or_variable(NULL, "AWS_ACCESS_KEY_ID") != NULL) {
         const char *bad = read_credentials(NULL, "", &config->credentials);
         return bad == NULL || refuse(loader, "the variable %s is missing or malformed", bad);
     }
@@ -197,12 +268,16 @@ static bool load_credentials(struct loader *loader)
         file = &loader->settings;
     }
     if (file_setting(loader, file, "AWS_ACCESS_KEY_ID").size == 0) {
-        return refuse(
-            loader,
-            "no S3 credentials: %s has no aws_access_key_id in a section [%s]. Give an "
-            "access key there or in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY; roles, SSO and "
-            "credential_process are not supported",
-            loader->credentials.path, config->profile);
+        const char *token_file = or_variable(NULL, "AWS_WEB_IDENTITY_TOKEN_FILE");
+        if (uses_variables && token_file != NULL) {
+            return load_web_identity(loader, token_file);
+        }
+        return refuse(loader,
+                      "no S3 credentials: %s has no aws_access_key_id in a section [%s]. Give an "
+                      "access key there or in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or set "
+                      "AWS_WEB_IDENTITY_TOKEN_FILE and AWS_ROLE_ARN; instance roles, SSO and "
+                      "credential_process are not supported",
+                      loader->credentials.path, config->profile);
     }
     memcpy(config->credentials_file, file->path, sizeof file->path);
     const char *bad = read_credentials(&file->text, config->profile, &config->credentials);
@@ -236,7 +311,7 @@ static bool load_bucket(struct loader *loader, const char *location)
     const char *bucket = location + strnlen(location, strlen(S3_SCHEME));
     const size_t size = strcspn(bucket, "/");
     if (size == 0 || strspn(bucket, NAME_CHARACTERS) != size || bucket[0] == '.' ||
-        !copy_value(bytes_of(bucket, size), config->bucket, sizeof config->bucket)) {
+        !s3_config_copy_value(bytes_of(bucket, size), config->bucket, sizeof config->bucket)) {
         return refuse(loader,
                       "an S3 location is s3://BUCKET/PREFIX, without a host, port or login; "
                       "give the server with --s3-endpoint");
@@ -260,8 +335,8 @@ static bool load_region(struct loader *loader)
     const char *given =
         or_variable(or_variable(loader->options->s3_region, "AWS_REGION"), "AWS_DEFAULT_REGION");
     const struct bytes region = or_setting(loader, given, "REGION");
-    return (copy_value(region.size > 0 ? region : bytes_of_text(DEFAULT_REGION), config->region,
-                       sizeof config->region) &&
+    return (s3_config_copy_value(region.size > 0 ? region : bytes_of_text(DEFAULT_REGION),
+                                 config->region, sizeof config->region) &&
             consists_of(config->region, NAME_CHARACTERS)) ||
            refuse(loader, "the S3 region must be a name such as " DEFAULT_REGION);
 }
@@ -270,21 +345,19 @@ static bool load_ca_file(struct loader *loader)
 {
     char *path = loader->config->ca_file;
     const char *given = or_variable(loader->options->s3_ca_file, "AWS_CA_BUNDLE");
-    if (!copy_value(or_setting(loader, given, "CA_BUNDLE"), path, PATH_MAX)) {
+    if (!s3_config_copy_value(or_setting(loader, given, "CA_BUNDLE"), path, PATH_MAX)) {
         return refuse(loader, "the name of the S3 CA file is not valid");
     }
     return path[0] == '\0' || access(path, R_OK) == 0 ||
            refuse(loader, "the S3 CA file %s cannot be read: %s", path, strerror(errno));
 }
 
-/* An endpoint without a scheme means HTTPS. False if it is malformed. */
+/* False if the endpoint is malformed. */
 static bool set_bucket_url(struct s3_config *config, const char *endpoint, bool is_virtual)
 {
-    const char *scheme = strncasecmp(endpoint, "http://", 7) == 0 ? "http://" : "https://";
-    const char *host =
-        endpoint + (strncasecmp(endpoint, scheme, strlen(scheme)) == 0 ? strlen(scheme) : 0);
-    if (!consists_of(host, NAME_CHARACTERS ":[]/") || host[0] == '/' ||
-        strstr(host, "//") != NULL) {
+    const char *scheme = NULL;
+    const char *host = find_host(endpoint, &scheme);
+    if (host == NULL) {
         return false;
     }
     const int size = (int)strlen(host) - (host[strlen(host) - 1] == '/');
@@ -311,19 +384,30 @@ static bool load_endpoint(struct loader *loader)
     }
     char endpoint[ENDPOINT_SIZE];
     const bool is_text =
-        copy_value(or_setting(loader, given, "ENDPOINT_URL"), endpoint, sizeof endpoint);
-    const bool is_amazon = given == NULL && endpoint[0] == '\0';
-    if (is_amazon) {
-        (void)snprintf(endpoint, sizeof endpoint, "s3.%s.amazonaws.com%s", config->region,
-                       strncmp(config->region, "cn-", 3) == 0 ? ".cn" : "");
+        s3_config_copy_value(or_setting(loader, given, "ENDPOINT_URL"), endpoint, sizeof endpoint);
+    loader->is_amazon = given == NULL && endpoint[0] == '\0';
+    if (loader->is_amazon) {
+        amazon_endpoint("s3", config->region, endpoint);
     }
     /* Amazon's wildcard certificate does not cover a bucket with a dot in its name. */
     const char *style = loader->options->s3_addressing;
     const bool is_virtual = style == NULL || strcasecmp(style, "auto") == 0
-                                ? is_amazon && consists_of(config->bucket, LABEL_CHARACTERS)
+                                ? loader->is_amazon && consists_of(config->bucket, LABEL_CHARACTERS)
                                 : strcasecmp(style, "virtual") == 0;
     return (is_text && set_bucket_url(config, endpoint, is_virtual)) ||
            refuse(loader, "the S3 endpoint must be http[s]://HOST[:PORT], without a login");
+}
+
+static bool load_part_size(struct loader *loader)
+{
+    struct s3_config *config = loader->config;
+    const uint64_t size = loader->options->s3_part_size;
+    if (size != 0 && (size < PART_SIZE_MIN || size > PART_SIZE_MAX)) {
+        return refuse(loader, "--s3-part-size must be between 5M and 1G");
+    }
+    config->part_size =
+        size == 0 && strstr(config->bucket_url, R2_DOMAIN) != NULL ? R2_PART_SIZE : (size_t)size;
+    return true;
 }
 
 bool s3_config_load(struct s3_config *config,
@@ -337,7 +421,8 @@ bool s3_config_load(struct s3_config *config,
     struct loader loader = {.config = config, .options = options, .error = error};
     const bool is_loaded = load_bucket(&loader, location) && load_profile(&loader) &&
                            load_region(&loader) && load_endpoint(&loader) &&
-                           load_ca_file(&loader) && load_credentials(&loader);
+                           load_part_size(&loader) && load_ca_file(&loader) &&
+                           load_credentials(&loader);
     buf_deinit(&loader.credentials.text);
     buf_deinit(&loader.settings.text);
     return is_loaded;

@@ -16,16 +16,30 @@ struct s3_credentials {
     char session_token[8192]; /* Empty = none. */
 };
 
+struct s3_web_identity {
+    char token_file[PATH_MAX]; /* Empty = web identity is not used. */
+    char role_arn[2049];
+    char session_name[65];
+    char sts_url[800];
+};
+
 struct s3_config {
     char bucket[256];
     char bucket_url[800]; /* A slash and a key follow it. */
     char region[64];
     char ca_file[PATH_MAX]; /* Empty = the system's CAs. */
     char profile[128];
-    char credentials_file[PATH_MAX]; /* Empty = the credentials are from the environment. */
+    char credentials_file[PATH_MAX]; /* Empty = the credentials are not from a file. */
     struct s3_credentials credentials;
+    struct s3_web_identity web_identity;
     uint64_t timeout_ms;
+    size_t part_size; /* 0 = parts grow. */
 };
+
+static inline bool s3_config_has_web_identity(const struct s3_config *config)
+{
+    return config->web_identity.token_file[0] != '\0';
+}
 
 /* `location` begins with S3_SCHEME. False: `error` says why, and quotes no secret. */
 bool s3_config_load(struct s3_config *config,
@@ -34,6 +48,9 @@ bool s3_config_load(struct s3_config *config,
                     char error[OBJECT_ERROR_SIZE]);
 /* Reads the credentials file again. True if it has new, complete credentials. */
 bool s3_config_refresh(struct s3_config *config);
+
+/* False if the value does not fit, or has a control character, which could end an HTTP header. */
+bool s3_config_copy_value(struct bytes value, char *out, size_t size);
 
 /* A setting in the section [PROFILE] or [profile PROFILE] of an AWS file. It borrows from `text`,
  * and is empty if there is none. */

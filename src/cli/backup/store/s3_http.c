@@ -180,7 +180,7 @@ static void explain(CURLcode code, const char *detail, uint64_t stall_ms, struct
 }
 
 static void perform(const struct s3_connection *connection,
-                    bool is_signed,
+                    bool needs_signature,
                     struct s3_response *response)
 {
     CURL *handle = connection->handle;
@@ -201,7 +201,7 @@ static void perform(const struct s3_connection *connection,
     (void)curl.easy_setopt(handle, CURLOPT_NOPROGRESS, 0L);
     const char *ca_file = connection->config.ca_file;
     curl_library_set_trust(handle, ca_file[0] != '\0' ? ca_file : NULL);
-    CURLcode code = is_signed ? CURLE_OK : set_login(connection);
+    CURLcode code = needs_signature ? set_login(connection) : CURLE_OK;
     if (code == CURLE_OK) {
         code = curl.easy_perform(handle);
     }
@@ -212,31 +212,52 @@ static void perform(const struct s3_connection *connection,
     }
 }
 
-void s3_http_exchange(struct s3_connection *connection,
-                      const char *key,
-                      const struct s3_request *request,
-                      struct s3_response *response)
+/* False: the response says why no request can be sent. */
+static bool prepare(struct s3_connection *connection, struct s3_response *response)
 {
-    s3_xml_free(response->xml);
-    buf_clear(&response->body);
-    *response = (struct s3_response){.body = response->body};
+    s3_response_clear(response);
     if (connection->handle == NULL) {
         connection->handle = curl_library_new_handle();
     }
     if (connection->handle == NULL) {
         response->transfer = S3_TRANSFER_REFUSED;
         (void)snprintf(response->problem, sizeof response->problem, CURL_LIBRARY_MISSING);
+    }
+    return connection->handle != NULL;
+}
+
+void s3_http_exchange(struct s3_connection *connection,
+                      const char *key,
+                      const struct s3_request *request,
+                      struct s3_response *response)
+{
+    if (!prepare(connection, response)) {
         return;
     }
     struct buf url = url_of(connection, key, request->query);
     const char *text = terminated(&url);
     struct curl_slist *headers = set_request(connection, request, text);
-    perform(connection, s3_signature_is_needed(text), response);
+    perform(connection, !s3_signature_is_needed(text), response);
     buf_deinit(&url);
     curl.slist_free_all(headers);
     if (request->root != NULL || response->status / 100 != 2) {
         response->xml = s3_xml_parse(buf_bytes(&response->body));
     }
+}
+
+void s3_http_post_form(struct s3_connection *connection,
+                       const char *url,
+                       struct bytes form,
+                       struct s3_response *response)
+{
+    if (!prepare(connection, response)) {
+        return;
+    }
+    (void)curl.easy_setopt(connection->handle, CURLOPT_URL, url);
+    (void)curl.easy_setopt(connection->handle, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)form.size);
+    (void)curl.easy_setopt(connection->handle, CURLOPT_POSTFIELDS, (const char *)form.data);
+    perform(connection, false, response);
+    response->xml = s3_xml_parse(buf_bytes(&response->body));
 }
 
 void s3_connection_deinit(struct s3_connection *connection)
@@ -257,6 +278,13 @@ uint64_t s3_response_age_ms(const struct s3_response *response)
 bool s3_response_has_code(const struct s3_response *response, const char *code)
 {
     return strcmp(s3_xml_text(response->xml, "Code"), code) == 0;
+}
+
+void s3_response_clear(struct s3_response *response)
+{
+    s3_xml_free(response->xml);
+    buf_clear(&response->body);
+    *response = (struct s3_response){.body = response->body};
 }
 
 void s3_response_deinit(struct s3_response *response)

@@ -65,11 +65,17 @@ void s3_http_exchange(struct s3_connection *connection,
                       const char *key,
                       const struct s3_request *request,
                       struct s3_response *response);
+/* An unsigned POST to another server, whose answer is XML. */
+void s3_http_post_form(struct s3_connection *connection,
+                       const char *url,
+                       struct bytes form,
+                       struct s3_response *response);
 void s3_connection_deinit(struct s3_connection *connection);
 
 /* How long ago the object was written at least, by the server's clock; 0 if that is unknown. */
 uint64_t s3_response_age_ms(const struct s3_response *response);
 bool s3_response_has_code(const struct s3_response *response, const char *code);
+void s3_response_clear(struct s3_response *response);
 void s3_response_deinit(struct s3_response *response);
 
 #endif

@@ -3,6 +3,9 @@
  * Another process takes it over once it has been unchanged for 30 s. The holder begins no commit
  * later than 20 s after its last renewal. No two machines' clocks are compared. Writes of the lock
  * are conditional, and it is also read before each, for servers that ignore conditions.
+ *
+ * A holder that renews on demand marks the lock so, and only reads it every 10 s. Another process
+ * first removes the mark, which starts the 30 s. So a read that finds the mark counts as a renewal.
  */
 #include "base/check.h"
 #include "base/err.h"
@@ -33,6 +36,7 @@ struct holder {
     char host[HOST_NAME_MAX + 1];
     char pid_space[80]; /* Boot id and PID namespace; empty = unknown. */
     int pid;
+    bool renews_on_demand;
 };
 
 struct s3_lease {
@@ -46,6 +50,8 @@ struct s3_lease {
     struct holder self;
     struct holder seen; /* By the last read. */
     json_int_t write_count;
+    const char *fence; /* See object_store_renew_on_demand. */
+    bool unquotes_etags;
     bool is_held;
     bool is_lost;
 };
@@ -91,6 +97,7 @@ static int read_lock(struct s3_lease *lease)
     (void)snprintf(seen->token, sizeof seen->token, "%s", token);
     (void)snprintf(seen->host, sizeof seen->host, "%s", host);
     (void)snprintf(seen->pid_space, sizeof seen->pid_space, "%s", pid_space);
+    seen->renews_on_demand = json_is_true(json_object_get(lock, "on_demand"));
     json_decref(lock);
     return err;
 }
@@ -100,39 +107,97 @@ static bool is_own(const struct s3_lease *lease)
     return strcmp(lease->seen.token, lease->self.token) == 0;
 }
 
-/* Replaces what read_lock has just found, or not found. Q_ELOCKED: another process was faster. */
-static int write_lock(struct s3_lease *lease, bool exists)
+/* Replaces the version with that ETag, or with NULL creates the lock. */
+static int put_lock(struct s3_lease *lease, const struct holder *holder, const char *etag)
 {
-    const struct holder *self = &lease->self;
-    char etag[S3_ETAG_SIZE];
     char text[1024];
-    memcpy(etag, lease->response.etag, sizeof etag);
-    /* The count gives each version another ETag. */
-    json_t *lock =
-        json_pack("{ss so* ss si sI}", "token", self->token, "host", json_string(self->host),
-                  "pid_space", self->pid_space, "pid", self->pid, "count", ++lease->write_count);
+    /* The writer and its count give each version another ETag. */
+    json_t *lock = json_pack("{ss so* ss si sb ss sI}", "token", holder->token, "host",
+                             json_string(holder->host), "pid_space", holder->pid_space, "pid",
+                             holder->pid, "on_demand", holder->renews_on_demand, "writer",
+                             lease->self.token, "count", ++lease->write_count);
     const size_t size = json_dumpb(lock, text, sizeof text, JSON_COMPACT);
     json_decref(lock);
     Q_CHECK(size > 0 && size <= sizeof text);
+    char bare[S3_ETAG_SIZE];
+    struct s3_pair condition = {"if-none-match", "*"};
+    if (etag != NULL) {
+        const char *start = etag + (etag[0] == '"');
+        (void)snprintf(bare, sizeof bare, "%.*s", (int)strcspn(start, "\""), start);
+        condition = (struct s3_pair){"if-match", lease->unquotes_etags ? bare : etag};
+    }
+    return call(lease, (struct s3_request){.method = "PUT",
+                                           .condition = condition,
+                                           .body = bytes_of(text, size),
+                                           .action = "written"});
+}
+
+/* Replaces what read_lock has just found, or not found. Q_EEXIST: the condition failed, perhaps
+ * through an earlier attempt whose answer was lost, and the lock has been read again. */
+static int swap_lock(struct s3_lease *lease, const struct holder *holder, bool exists)
+{
+    char etag[S3_ETAG_SIZE];
+    memcpy(etag, lease->response.etag, sizeof etag);
+    for (int i = 0; i < 2; i++) {
+        int err = put_lock(lease, holder, exists ? etag : NULL);
+        if (err != Q_EEXIST) {
+            return err;
+        }
+        err = read_lock(lease);
+        const bool is_unchanged =
+            exists ? err == Q_OK && strcmp(etag, lease->response.etag) == 0 : err == Q_ENOTFOUND;
+        if (!is_unchanged) {
+            return err == Q_OK ? Q_EEXIST : err;
+        }
+        /* Some servers match an ETag only without its quotes. */
+        lease->unquotes_etags = exists && !lease->unquotes_etags;
+    }
+    return object_store_fail(
+        lease->store, Q_EINVAL, LOCK_NAME,
+        "cannot be written, because conditional writes do not work on this server: it refuses %s",
+        exists ? "its own ETag in If-Match, with and without quotes"
+               : "If-None-Match for an object that does not exist");
+}
+
+/* As swap_lock, for this process. Q_ELOCKED: another process was faster. */
+static int write_lock(struct s3_lease *lease, bool exists)
+{
     const uint64_t began_ms = clock_monotonic_ms();
-    int err = call(lease, (struct s3_request){.method = "PUT",
-                                              .condition = {exists ? "if-match" : "if-none-match",
-                                                            exists ? etag : "*"},
-                                              .body = bytes_of(text, size),
-                                              .action = "written"});
-    /* A failed condition may be due to an earlier attempt whose answer was lost. */
-    if (err == Q_EEXIST || (err == Q_OK && !lease->is_held)) {
+    int err = swap_lock(lease, &lease->self, exists);
+    if (err == Q_OK && !lease->is_held) {
         err = read_lock(lease);
         err = err == Q_OK && !is_own(lease) ? Q_ELOCKED : err;
-    }
-    if (err == Q_OK && exists && strcmp(etag, lease->response.etag) == 0) {
-        return object_store_fail(lease->store, Q_EINVAL, LOCK_NAME,
-                                 "cannot be renewed: the server refuses its own ETag in If-Match");
+    } else if (err == Q_EEXIST) {
+        err = is_own(lease) ? Q_OK : Q_ELOCKED;
     }
     if (err == Q_OK) {
         lease->valid_until_ms = began_ms + VALID_MS;
     }
     return err == Q_ENOTFOUND ? Q_ELOCKED : err;
+}
+
+/* Makes a holder that renews on demand prove that it is alive: without its mark, the lock expires
+ * like any other. Leaves the lock as read. Q_ELOCKED: the holder has answered already. */
+static int ask_holder(struct s3_lease *lease)
+{
+    struct holder asked = lease->seen;
+    asked.renews_on_demand = false;
+    int err = swap_lock(lease, &asked, true);
+    err = err == Q_OK || err == Q_EEXIST ? read_lock(lease) : err;
+    return err == Q_OK && lease->seen.renews_on_demand ? Q_ELOCKED : err;
+}
+
+/* Tries both conditions on the lock that was just taken and read, so that a server on which the
+ * lease could not be renewed is refused before anything else is written. */
+static int probe_conditions(struct s3_lease *lease, bool *out_lacks_conditions)
+{
+    int err = write_lock(lease, true);
+    if (err == Q_OK) {
+        err = put_lock(lease, &lease->self, NULL);
+    }
+    const struct s3 *s3 = lease->store->state;
+    *out_lacks_conditions = err == Q_OK || s3->lacks_conditions;
+    return err == Q_EEXIST ? Q_OK : err;
 }
 
 static bool is_holder_dead(const struct s3_lease *lease)
@@ -147,6 +212,9 @@ static bool is_holder_dead(const struct s3_lease *lease)
 static int take_lock(struct s3_lease *lease)
 {
     int err = read_lock(lease);
+    if (err == Q_OK && lease->seen.renews_on_demand && !is_holder_dead(lease)) {
+        err = ask_holder(lease);
+    }
     char first_etag[S3_ETAG_SIZE];
     memcpy(first_etag, lease->response.etag, sizeof first_etag);
     const uint64_t expires_at_ms = clock_monotonic_ms() + EXPIRY_MS;
@@ -164,11 +232,24 @@ static int take_lock(struct s3_lease *lease)
     return err == Q_OK || err == Q_ENOTFOUND ? write_lock(lease, err == Q_OK) : err;
 }
 
+/* For a missing lock. Release 0.4.0 takes an old lock without asking, is stopped by the fence, and
+ * deletes the lock. While the lease is valid, no process that asks can have held it meanwhile. */
+static bool is_lock_displaced(struct s3_lease *lease)
+{
+    return lease->fence != NULL && object_store_stat(lease->store, lease->fence, NULL) == Q_OK &&
+           clock_monotonic_ms() < lease->valid_until_ms;
+}
+
 /* Call it with the mutex. */
 static int renew(struct s3_lease *lease)
 {
+    const uint64_t began_ms = clock_monotonic_ms();
     int err = lease->is_lost ? Q_ELOCKED : read_lock(lease);
-    if (err == Q_OK || err == Q_ENOTFOUND) {
+    if (err == Q_OK && is_own(lease) && lease->seen.renews_on_demand) {
+        lease->valid_until_ms = began_ms + VALID_MS;
+    } else if (err == Q_ENOTFOUND && is_lock_displaced(lease)) {
+        err = write_lock(lease, false);
+    } else if (err == Q_OK || err == Q_ENOTFOUND) {
         err = is_own(lease) ? write_lock(lease, true) : Q_ELOCKED;
     }
     if (err == Q_ELOCKED) {
@@ -231,6 +312,15 @@ int s3_lease_acquire(struct object_store *store)
     describe_self(&lease->self);
     int err = take_lock(lease);
     if (err == Q_OK) {
+        err = probe_conditions(lease, &s3->lacks_conditions);
+        if (err == Q_EINVAL) { /* If this fails, the lock expires. */
+            memcpy(store->error, lease->store->error, sizeof store->error);
+            (void)call(lease, (struct s3_request){.method = "DELETE", .action = "deleted"});
+            free_lease(lease);
+            return err;
+        }
+    }
+    if (err == Q_OK) {
         err = start_renewer(lease);
     } else if (err == Q_ELOCKED) {
         (void)object_store_fail(
@@ -266,6 +356,17 @@ int s3_lease_check(struct object_store *store)
     }
     (void)pthread_mutex_unlock(&lease->mutex);
     return err;
+}
+
+void s3_lease_renew_on_demand(struct object_store *store, const char *fence)
+{
+    struct s3_lease *lease = ((const struct s3 *)store->state)->lease;
+    if (lease != NULL) { /* The next renewal marks the lock. */
+        (void)pthread_mutex_lock(&lease->mutex);
+        lease->self.renews_on_demand = true;
+        lease->fence = fence;
+        (void)pthread_mutex_unlock(&lease->mutex);
+    }
 }
 
 void s3_lease_share(struct s3 *s3, const struct s3 *original)

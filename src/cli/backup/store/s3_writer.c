@@ -22,9 +22,12 @@ struct upload {
     struct s3_response response;
 };
 
-/* The size of the object is not known in advance, so the parts grow with it. */
-size_t s3_part_size(size_t part_count)
+/* The size of the object is not known in advance, so by default the parts grow with it. */
+size_t s3_part_size(const struct s3_config *config, size_t part_count)
 {
+    if (config->part_size > 0) {
+        return config->part_size;
+    }
     return PART_SIZE_FIRST << object_min(part_count / PARTS_PER_DOUBLING, DOUBLINGS_MAX);
 }
 
@@ -66,8 +69,10 @@ static int begin_multipart(struct upload *upload)
 static int send_part(struct upload *upload)
 {
     if (upload->part_count == S3_PART_COUNT_MAX) {
-        return object_store_fail(upload->store, Q_ETOOBIG, upload->name,
-                                 "is too large for the %d parts that S3 allows", S3_PART_COUNT_MAX);
+        return object_store_fail(
+            upload->store, Q_ETOOBIG, upload->name,
+            "is too large for the %d parts that S3 allows; raise --s3-part-size",
+            S3_PART_COUNT_MAX);
     }
     int err = upload->part_count == 0 ? begin_multipart(upload) : Q_OK;
     if (err != Q_OK) {
@@ -91,10 +96,11 @@ static int send_part(struct upload *upload)
 int s3_append(void *handle, struct bytes bytes)
 {
     struct upload *upload = handle;
+    const struct s3 *s3 = upload->store->state;
     int err = Q_OK;
     for (size_t at = 0; at < bytes.size && err == Q_OK;) {
-        const size_t size =
-            object_min(bytes.size - at, s3_part_size(upload->part_count) - buf_size(&upload->part));
+        const size_t part_size = s3_part_size(&s3->connection.config, upload->part_count);
+        const size_t size = object_min(bytes.size - at, part_size - buf_size(&upload->part));
         buf_append(&upload->part, bytes_of(bytes.data + at, size));
         at += size;
         err = at < bytes.size ? send_part(upload) : Q_OK;

@@ -144,12 +144,46 @@ TEST(entities_endless_nesting_and_bad_escapes_are_refused)
 
 TEST(parts_of_5_to_64_mib_hold_492_gib)
 {
+    config.part_size = 0;
     uint64_t total = 0;
     for (size_t i = 0; i < S3_PART_COUNT_MAX; i++) {
-        EXPECT(s3_part_size(i) >= 5 << 20 && s3_part_size(i) <= 64 << 20);
-        total += s3_part_size(i);
+        EXPECT(s3_part_size(&config, i) >= 5 << 20 && s3_part_size(&config, i) <= 64 << 20);
+        total += s3_part_size(&config, i);
     }
     EXPECT(total >> 30 == 492);
+}
+
+TEST(parts_are_equal_on_request_and_for_r2)
+{
+    reset_environment();
+    REQUIRE(s3_config_load(&config, "s3://b", OPTIONS(.s3_part_size = 6 << 20), error));
+    EXPECT(s3_part_size(&config, 0) == 6 << 20 && s3_part_size(&config, 9999) == 6 << 20);
+    REQUIRE(s3_config_load(&config, "s3://b", OPTIONS(.s3_endpoint = "a.r2.cloudflarestorage.com"),
+                           error));
+    EXPECT(s3_part_size(&config, 0) == 32 << 20 && s3_part_size(&config, 9999) == 32 << 20);
+    EXPECT(is_refused("s3://b", OPTIONS(.s3_part_size = (5 << 20) - 1), "between 5M and 1G"));
+}
+
+/* Loading a configuration contacts nothing. */
+TEST(a_web_identity_token_goes_to_amazon_only_for_a_bucket_there)
+{
+    reset_environment();
+    (void)setenv("AWS_WEB_IDENTITY_TOKEN_FILE", "hunter2", 1);
+    EXPECT(s3_config_load(&config, "s3://b", OPTIONS(0), error) &&
+           !s3_config_has_web_identity(&config));
+    (void)unsetenv("AWS_ACCESS_KEY_ID");
+    EXPECT(is_refused("s3://b", OPTIONS(0), "AWS_ROLE_ARN is missing"));
+    (void)setenv("AWS_ROLE_ARN", "role", 1);
+    EXPECT(is_refused("s3://b", OPTIONS(0), "cannot be read"));
+    (void)setenv("AWS_WEB_IDENTITY_TOKEN_FILE", "/dev/null", 1);
+    REQUIRE(s3_config_load(&config, "s3://b", OPTIONS(.s3_region = "eu-west-1"), error));
+    assert_string_equal(config.web_identity.sts_url, "https://sts.eu-west-1.amazonaws.com");
+    EXPECT(is_refused("s3://b", OPTIONS(.s3_endpoint = "localhost:9"), "AWS_ENDPOINT_URL_STS"));
+    (void)setenv("AWS_ENDPOINT_URL_STS", "localhost:8", 1);
+    REQUIRE(s3_config_load(&config, "s3://b", OPTIONS(.s3_endpoint = "localhost:9"), error));
+    assert_string_equal(config.web_identity.sts_url, "https://localhost:8");
+    (void)unsetenv("AWS_ENDPOINT_URL_STS");
+    (void)unsetenv("AWS_WEB_IDENTITY_TOKEN_FILE");
 }
 
 TEST_MAIN(CASE(the_url_follows_the_endpoint_region_and_addressing),
@@ -157,4 +191,6 @@ TEST_MAIN(CASE(the_url_follows_the_endpoint_region_and_addressing),
           CASE(a_profile_gives_settings_and_credentials_that_can_rotate),
           CASE(any_key_survives_a_listing_and_no_truncated_listing_parses),
           CASE(entities_endless_nesting_and_bad_escapes_are_refused),
-          CASE(parts_of_5_to_64_mib_hold_492_gib))
+          CASE(parts_of_5_to_64_mib_hold_492_gib),
+          CASE(parts_are_equal_on_request_and_for_r2),
+          CASE(a_web_identity_token_goes_to_amazon_only_for_a_bucket_there))
