@@ -54,7 +54,8 @@ backup:
   keep: 7
   # s3://BUCKET/PREFIX. Default: the volume NAME-backups.
   s3: ""
-  # A secret with the AWS_* variables.
+  # A secret with the AWS_* variables. Its entry `credentials`, an AWS credentials file, can be
+  # rotated without a restart.
   s3Secret: ""
   # A secret whose entry `key` is the encryption key. Default: no encryption.
   keySecret: ""
@@ -79,6 +80,12 @@ archive:
   resources:
     requests: {cpu: 100m, memory: 256Mi}
     limits: {memory: 1Gi}
+
+# For web identity, in the pods that use S3. With annotations, such as eks.amazonaws.com/role-arn,
+# the chart creates the account, by default as NAME-s3. A name alone means an existing account.
+serviceAccount:
+  name: ""
+  annotations: {}
 
 # Makes `helm install` fill the new cluster from `s3`, or from `path` on the volume `claim`.
 restore:

@@ -103,6 +103,26 @@ def monitoring():
     equal(endpoint["tlsConfig"]["serverName"], "shop-quorate.data.svc")
 
 
+@case("pods that use S3 mount their credentials, or get a service account")
+def s3_logins():
+    archive = "archive: {enabled: true, s3: 's3://b/p'"
+    pod = pod_of(render(archive + ", s3Secret: aws}")["Deployment", "quorate-archive"])
+    (container,) = pod["containers"]
+    (volume,) = [one["name"] for one in pod["volumes"]
+                 if one.get("secret", {}).get("secretName") == "aws"]
+    (path,) = [one["mountPath"] for one in container["volumeMounts"] if one["name"] == volume]
+    expect({"name": "AWS_SHARED_CREDENTIALS_FILE", "value": f"{path}/credentials"}
+           in container["env"] and "serviceAccountName" not in pod, str(pod))
+    for account, name, created in (("{annotations: {role: r}}", "quorate-s3", [{"role": "r"}]),
+                                   ("{name: mine}", "mine", [])):
+        objects = render(f"{archive}}}\nrestore: {{s3: 's3://b/old'}}\nserviceAccount: {account}")
+        equal([one["metadata"]["annotations"] for key, one in objects.items()
+               if key == ("ServiceAccount", name)], created)
+        equal([pod_of(objects[key]).get("serviceAccountName") for key in (
+            ("Deployment", "quorate-archive"), ("Job", "quorate-restore"),
+            ("Job", "quorate-members"), ("StatefulSet", "quorate"))], [name, name, None, None])
+
+
 @case("with zones, a pod that has no zone does not start, and says why")
 def no_zone():
     (check,) = pod_of(render("zones: true")["StatefulSet", "quorate"])["initContainers"]

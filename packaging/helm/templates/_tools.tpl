@@ -16,6 +16,9 @@ env:
   - {name: QUORATE_USER, value: {{ include "quorate.literal" ($tool.user | default "admin") }}}
   - {name: QUORATE_PASSWORD_FILE, value: /etc/quorate/admin/password}
   - {name: TMPDIR, value: /var/tmp}
+  {{- if $tool.s3Secret }}
+  - {name: AWS_SHARED_CREDENTIALS_FILE, value: /etc/quorate/s3/credentials}
+  {{- end }}
   {{- if $tool.keySecret }}
   - {name: QUORATE_ENCRYPTION_KEY_FILE, value: /etc/quorate/key/key}
   {{- end }}
@@ -26,6 +29,9 @@ volumeMounts:
   - {name: scratch, mountPath: /var/tmp}
   - {name: tls, mountPath: /etc/quorate/tls, readOnly: true}
   - {name: admin, mountPath: /etc/quorate/admin, readOnly: true}
+  {{- if $tool.s3Secret }}
+  - {name: s3, mountPath: /etc/quorate/s3, readOnly: true}
+  {{- end }}
   {{- if $tool.keySecret }}
   - {name: key, mountPath: /etc/quorate/key, readOnly: true}
   {{- end }}
@@ -33,6 +39,9 @@ volumeMounts:
 
 {{- define "quorate.toolVolumes" -}}
 {{ $root := first . }}{{ $tool := last . -}}
+{{ if and $tool.s3 (include "quorate.s3Account" $root) -}}
+serviceAccountName: {{ include "quorate.s3Account" $root | quote }}
+{{ end -}}
 volumes:
   {{- if and $tool.claim (not $tool.s3) }}
   - name: backups
@@ -48,10 +57,19 @@ volumes:
     secret:
       secretName: {{ include "quorate.passwordSecret" (list $root ($tool.user | default "admin")) | quote }}
       defaultMode: 0440
+  {{- with $tool.s3Secret }}
+  - name: s3
+    secret: {secretName: {{ quote . }}, defaultMode: 0440}
+  {{- end }}
   {{- with $tool.keySecret }}
   - name: key
     secret: {secretName: {{ quote . }}, defaultMode: 0440}
   {{- end }}
+{{- end }}
+
+{{/* The service account of the pods that use S3, or nothing. */}}
+{{- define "quorate.s3Account" -}}
+{{ with .Values.serviceAccount }}{{ .name | default (ternary (print (include "quorate.name" $) "-s3") "" (not (empty .annotations))) }}{{ end }}
 {{- end }}
 
 {{/* A volume that outlives the release. Takes its label and the dictionary above. */}}

@@ -25,8 +25,8 @@
 {{- $places := dict }}
 {{- range $key, $part := pick .Values "backup" "archive" "restore" }}
   {{- if and $part.s3 (or $part.enabled (eq $key "restore")) }}
-    {{- if not $part.s3Secret }}
-      {{- fail (printf "%s.s3 needs %s.s3Secret, a secret with the AWS_* variables" $key $key) }}
+    {{- if not (or $part.s3Secret (include "quorate.s3Account" $)) }}
+      {{- fail (printf "%s.s3 needs %s.s3Secret, a secret with the AWS_* variables, or serviceAccount" $key $key) }}
     {{- end }}
     {{- $place := trimSuffix "/" $part.s3 }}
     {{- if hasKey $places $place }}
