@@ -8,10 +8,10 @@ library = new_directory() / "wall_clock.so"
 
 
 class Skewed(Serve):
-    """Three nodes; each has a wall clock that the test sets."""
+    """One node for each shift; each has a wall clock that the test sets."""
 
     def __init__(self, shifts_ms, shards=3):
-        super().__init__(3, options=["--shards", shards])
+        super().__init__(len(shifts_ms), options=["--shards", shards])
         self.program = QUORATE
         if not library.exists():
             source = ROOT / "tests" / "e2e" / "preload" / "wall_clock.c"
