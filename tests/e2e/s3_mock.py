@@ -98,6 +98,7 @@ class Bucket:
         self.page_size = 1000
         self.conditions = "honoured"  # Or "ignored", "refused", "unquoted" or "failing".
         self.web_token = None  # The one that the bucket's STS accepts.
+        self.keeps_session = False
         self.session_s = 3600  # The lifetime that STS states.
         self.faults = {}  # By operation: a list with one fault, or None, for each coming request.
         self.fault_for = lambda request: None  # Asked when that list is empty.
@@ -154,12 +155,12 @@ class Bucket:
         return None if is_met else error(412, "PreconditionFailed")
 
     def on_assume_role(self, request):
-        """Each session replaces the one before."""
+        """Each session replaces the one before, unless `keeps_session` is set."""
         form = dict(parse_qsl(request.body.decode()))
         if (form["Action"], form["RoleArn"], form["WebIdentityToken"]) != (
                 "AssumeRoleWithWebIdentity", ROLE, self.web_token):
             return sts_error(400, "InvalidIdentityToken", f"{form['WebIdentityToken']} is wrong")
-        self.session_token = f"secret-token+/={len(self.log)}"
+        self.session_token = f"secret-token+/={0 if self.keeps_session else len(self.log)}"
         end = time.strftime("%Y-%m-%dT%H:%M:%S.000Z", time.gmtime(time.time() + self.session_s))
         credentials = element("Credentials", AccessKeyId=ACCESS_KEY, SecretAccessKey=self.secret,
                               SessionToken=self.session_token, Expiration=end)

@@ -250,6 +250,12 @@ static bool open_archiver(struct archiver *archiver,
         cluster_complain(archiver->client, "warning: %s; continuing from what is there",
                          archive_end_warning(archiver->writer.archive));
     }
+    if (!object_store_creates_atomically(store)) {
+        cluster_complain(archiver->client,
+                         "warning: the server of %s has no conditional writes, so only a lease "
+                         "keeps two archivers apart",
+                         object_store_location(store));
+    }
     archiver->catalog = &archiver->writer.archive->catalog;
     (void)snprintf(archiver->name, sizeof archiver->name, "%016" PRIx64,
                    archiver->catalog->archive_id);
