@@ -70,7 +70,8 @@ backup:
 # The archive for point-in-time recovery. Values are as for `backup`; the volume is NAME-archive.
 archive:
   enabled: false
-  retain: 7d
+  # Such as 30d. Default: what the archive has stored, or 7d.
+  retain: ""
   s3: ""
   s3Secret: ""
   keySecret: ""

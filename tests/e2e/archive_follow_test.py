@@ -108,8 +108,13 @@ def refusals():
         code, _, err = run(command, env=archiver.env | variables)
         expect(code != 0 and "ARCHIVE_DESTINATION: set it in" in err, err)
         variables["ARCHIVE_DESTINATION"] = str(archiver.destination)
-        archiver.process = Process(command, directory, env=archiver.env | variables)
-        archiver.wait_for_message("following:")
+        for setting in ({"ARCHIVE_RETAIN": "30 days"}, {}):
+            if archiver.process:
+                archiver.stop()
+            archiver.process = Process(command, new_directory(),
+                                       env=archiver.env | variables | setting)
+            archiver.wait_for_message("following:")
+            contains(archiver.process.stderr(), "the retention is 30 days")
         for flag in ("--follow", "--retire"):
             contains(archiver.backup(flag, code=1), "locked")
         archiver.stop()

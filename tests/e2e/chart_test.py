@@ -123,6 +123,19 @@ def s3_logins():
             ("Job", "quorate-members"), ("StatefulSet", "quorate"))], [name, name, None, None])
 
 
+@case("the archiver gets a retention only if one is set, and its probes check its health file")
+def archiver():
+    def container(values):
+        return pod_of(render(values)["Deployment", "quorate-archive"])["containers"][0]
+
+    equal(container("archive: {enabled: true, retain: 30d}")["args"][-2:], ["--retain-s", "30d"])
+    plain = container("archive: {enabled: true}")
+    expect("--retain-s" not in plain["args"], plain["args"])
+    for probe in ("readinessProbe", "livenessProbe"):
+        words = plain[probe]["exec"]["command"]
+        equal(words, ["quorate", *(word.replace("follow", "health") for word in plain["args"])])
+
+
 @case("with zones, a pod that has no zone does not start, and says why")
 def no_zone():
     (check,) = pod_of(render("zones: true")["StatefulSet", "quorate"])["initContainers"]

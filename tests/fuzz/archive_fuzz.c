@@ -2,6 +2,7 @@
  * back the same after it is written, and a catalog stays valid under retention and gaps. */
 #include "base/check.h"
 #include "base/err.h"
+#include "base/hash.h"
 #include "cli/backup/archive/catalog.h"
 #include "cli/backup/archive/envelope.h"
 #include "cli/backup/archive/retention.h"
@@ -57,7 +58,10 @@ static void check_catalog(struct bytes in)
     }
     const uint64_t latest_ms = catalog_latest_ms(&catalog);
     struct buf written = {0};
-    (void)catalog_expire(&catalog, 1000);
+    struct retention retention;
+    retention_init(&retention, &catalog, (struct retention_clock){0});
+    retention_request(&retention, 1000, true);
+    catalog_drop_bases(&catalog, retention_expired_count(&retention, &catalog));
     catalog_write(&written, &catalog);
     catalog_deinit(&catalog);
     Q_CHECK(catalog_read(buf_bytes(&written), &catalog));
@@ -67,8 +71,25 @@ static void check_catalog(struct bytes in)
     buf_deinit(&written);
 }
 
+static void check_retention(struct bytes in)
+{
+    struct buf stored = {0};
+    struct buf written = {0};
+    struct retention retention;
+    buf_append(&stored, in);
+    buf_append_uint(&stored, hash_bytes_seeded(in, 1), 8);
+    if (retention_read(buf_bytes(&stored), 1, &retention) == Q_OK) {
+        retention_write(&written, &retention, 1);
+        Q_CHECK(buf_size(&written) == buf_size(&stored));
+        Q_CHECK(retention_read(buf_bytes(&written), 1, &retention) == Q_OK);
+    }
+    buf_deinit(&stored);
+    buf_deinit(&written);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
+    check_retention(bytes_of(data, size));
     check_envelope(bytes_of(data, size));
     check_segment(bytes_of(data, size));
     check_catalog(bytes_of(data, size));

@@ -53,3 +53,26 @@ bool entry_is_locking(struct bytes payload, struct bytes *scratch)
     return op != OP_LIMIT &&
            (op == OP_FORGET || (op_infos[op].flags & (COMMAND_LOCKS | COMMAND_UNLOCKS)) != 0);
 }
+
+static size_t effects_count(const struct request *effects)
+{
+    size_t count = 0;
+    struct reader r = reader_of(effects->args[EFFECTS_WRITES]);
+    (void)read_u64(&r); /* The digest. */
+    for (; !r.failed && reader_left(&r) > 0; count++) {
+        (void)read_sized(&r);
+    }
+    return count;
+}
+
+size_t entry_step_count(struct bytes payload, struct bytes *scratch)
+{
+    struct request request;
+    if (request_decode(payload, &request, scratch) != Q_OK) {
+        return 1;
+    }
+    const size_t count = request.op == OP_EXEC      ? transaction_command_count(&request)
+                         : request.op == OP_EFFECTS ? effects_count(&request)
+                                                    : request.arg_count / 2;
+    return count > 0 ? count : 1;
+}

@@ -15,5 +15,7 @@ bool entry_is_flush(struct bytes payload, struct bytes *scratch);
 /* Whether it only takes or ends locks, as the pause of a backup does. A transaction that writes
  * has at least one other entry. */
 bool entry_is_locking(struct bytes payload, struct bytes *scratch);
+/* A measure of the work of applying it, at least 1: its commands, or its pairs of arguments. */
+size_t entry_step_count(struct bytes payload, struct bytes *scratch);
 
 #endif

@@ -1,37 +1,66 @@
 #include "server/commands/archive_command.h"
 
 #include "cli/backup/archive/archiver.h"
+#include "cli/backup/archive/health.h"
 #include "cli/backup/archive/inspect.h"
 #include "cli/backup/archive/writer.h"
 #include "server/commands/commands.h"
 #include "server/commands/storage_options.h"
 
-#define HOUR_MS (UINT64_C(3600) * 1000)
+#define MINUTE_MS   (UINT64_C(60) * 1000)
+#define HOUR_MS     (60 * MINUTE_MS)
+#define REREAD_RATE (UINT64_C(4) * 1024 * 1024)
 
 static int mode_count(const struct options *options)
 {
     return (int)options_switch(options, "rebuild-catalog") +
            (int)options_switch(options, "follow") + (int)options_switch(options, "list") +
-           (int)options_switch(options, "retire");
+           (int)options_switch(options, "retire") + (int)options_switch(options, "health");
+}
+
+/* NULL, or which flag needs another. */
+static const char *missing_flag(const struct options *options)
+{
+    const bool checks_health = options_switch(options, "health");
+    const bool has_health_file = options_is_set(options, "health-file");
+    if (options_switch(options, "confirm-retention") && !options_is_set(options, "retain-s")) {
+        return "--confirm-retention needs the --retain-s that it confirms";
+    }
+    if (checks_health && !has_health_file) {
+        return "--health needs the --health-file that --follow was given";
+    }
+    if (has_health_file && !checks_health && !options_switch(options, "follow")) {
+        return "--health-file needs --follow or --health";
+    }
+    return options_is_set(options, "health-limit-s") && !checks_health
+               ? "--health-limit-s needs --health"
+               : NULL;
 }
 
 /* False after a message. */
 static bool check_flags(const struct options *options, const struct cluster_client *client)
 {
-    static const char *const settings[] = {"retain-s", "base-interval-s", "leaderless-interval-s"};
+    static const char *const settings[] = {"retain-s",          "base-interval-s",
+                                           "base-replay-s",     "leaderless-interval-s",
+                                           "reread-interval-s", "reread-rate"};
     for (size_t i = 0; i < sizeof settings / sizeof *settings; i++) {
         if (options_is_set(options, settings[i]) && !options_switch(options, "follow")) {
             cluster_complain(client, "--%s needs --follow", settings[i]);
             return false;
         }
     }
+    const char *problem = missing_flag(options);
+    if (problem != NULL) {
+        cluster_complain(client, "%s", problem);
+        return false;
+    }
     if (mode_count(options) == 0) {
         return true;
     }
     if (mode_count(options) > 1 || options_switch(options, "verify") ||
         options_is_set(options, "keep") || options_is_set(options, "since")) {
-        cluster_complain(client, "give only one of --follow, --list, --rebuild-catalog, --retire, "
-                                 "--since, --keep and --verify");
+        cluster_complain(client, "give only one of --follow, --health, --list, --rebuild-catalog, "
+                                 "--retire, --since, --keep and --verify");
         return false;
     }
     if (options_is_set(options, "keyspace") || options_switch(options, "no-users")) {
@@ -89,10 +118,17 @@ static enum cli_exit run_on_store(const struct options *options,
     if (options_switch(options, "retire")) {
         return archiver_retire(request, store);
     }
-    const uint64_t retain_ms = duration_ms(options, "retain-s", HOUR_MS * 24 * 7);
     const struct archiver_options settings = {
-        .retain_ms = retain_ms,
-        .base_interval_ms = duration_ms(options, "base-interval-s", retain_ms),
+        .retain_ms = duration_ms(options, "retain-s", 0),
+        .confirms_retention = options_switch(options, "confirm-retention"),
+        .base_interval_ms = duration_ms(options, "base-interval-s", 0),
+        .base_replay_ms = duration_ms(options, "base-replay-s", MINUTE_MS),
+        .reread_interval_ms = duration_ms(options, "reread-interval-s", 24 * HOUR_MS),
+        .reread_rate = options_is_set(options, "reread-rate")
+                           ? options_number(options, "reread-rate")
+                           : REREAD_RATE,
+        .health_file =
+            options_is_set(options, "health-file") ? options_text(options, "health-file") : NULL,
         .leaderless_interval_ms = duration_ms(options, "leaderless-interval-s", HOUR_MS)};
     return archiver_run(request, store, &settings);
 }
@@ -103,6 +139,11 @@ bool archive_command_run(const struct options *options,
 {
     if (!check_flags(options, client)) {
         *out_code = CLI_USAGE;
+        return true;
+    }
+    if (options_switch(options, "health")) {
+        *out_code = archive_health_check(client, options_text(options, "health-file"),
+                                         duration_ms(options, "health-limit-s", MINUTE_MS));
         return true;
     }
     if (mode_count(options) == 0 && !options_switch(options, "verify") &&

@@ -12,13 +12,30 @@
     {"follow", OPTION_SWITCH, false, "false",                                                      \
      "keep an archive in DIR, for `restore --at`, until SIGTERM", 0, 0, NULL},                     \
     {"retain-s", OPTION_NUMBER, false, "",                                                         \
-     "how far back --follow keeps every time restorable (default: 7d)",                            \
+     "how far back --follow keeps every time restorable (default: as stored, or 7d)",              \
      1, ARCHIVE_SECONDS_MAX, NULL},                                                                \
+    {"confirm-retention", OPTION_SWITCH, false, "false",                                           \
+     "let a shorter --retain-s delete history at once, instead of after a day", 0, 0, NULL},       \
     {"base-interval-s", OPTION_NUMBER, false, "",                                                  \
      "age at which --follow renews its base if anything has changed (default: --retain-s)",        \
      1, ARCHIVE_SECONDS_MAX, NULL},                                                                \
+    {"base-replay-s", OPTION_NUMBER, false, "",                                                    \
+     "estimated time to replay the log at which --follow renews its base (default: 1m)",           \
+     1, ARCHIVE_SECONDS_MAX, NULL},                                                                \
     {"leaderless-interval-s", OPTION_NUMBER, false, "",                                            \
      "how often --follow backs up leaderless keyspaces (default: 1h)",                             \
+     1, ARCHIVE_SECONDS_MAX, NULL},                                                                \
+    {"reread-interval-s", OPTION_NUMBER, false, "",                                                \
+     "how often --follow rereads its newest base and the log after it (default: 1d)",              \
+     1, ARCHIVE_SECONDS_MAX, NULL},                                                                \
+    {"reread-rate", OPTION_SIZE, false, "",                                                        \
+     "bytes a second at which --follow rereads (default: 4M)", 1024, UINT64_C(1) << 40, NULL},     \
+    {"health-file", OPTION_PATH, false, "",                                                        \
+     "local file in which --follow notes its progress, for --health", 0, 0, NULL},                 \
+    {"health", OPTION_SWITCH, false, "false",                                                      \
+     "only check that the archiver with this --health-file makes progress", 0, 0, NULL},           \
+    {"health-limit-s", OPTION_NUMBER, false, "",                                                   \
+     "time without progress after which --health fails (default: 1m)",                             \
      1, ARCHIVE_SECONDS_MAX, NULL},                                                                \
     {"list", OPTION_SWITCH, false, "false",                                                        \
      "only show which times the archive in DIR can restore, and each flush and drop", 0, 0, NULL}, \

@@ -64,7 +64,10 @@ bool archiver_store(struct archiver *archiver, int (*call)(struct archive_writer
                              archiver->has_failed ? "" : "; trying again");
         }
         last = result;
-        sleep_until(clock_monotonic_ms() + ROUND_MS);
+        if (result != Q_ENOSPC || archiver->has_failed ||
+            !archiver_make_room(archiver, &is_stopping)) {
+            sleep_until(clock_monotonic_ms() + ROUND_MS);
+        }
     }
     return false;
 }
@@ -158,7 +161,7 @@ static void announce_range(struct archiver *archiver)
 {
     struct catalog_range range;
     if (!archiver->has_announced_range && archiver->has_advanced &&
-        archiver->bases == BASES_PRESENT &&
+        archiver->bases == BASES_PRESENT && clock_monotonic_ms() >= archiver->announce_at_ms &&
         catalog_range_of(archiver->catalog, catalog_last_span(archiver->catalog), &range)) {
         char time[ARCHIVE_TIME_SIZE];
         const uint64_t from_ms =
@@ -189,6 +192,8 @@ static void follow(struct archiver *archiver)
             cluster_learn_members(archiver->client); /* In time, every node may be replaced. */
         }
         archiver_start_job(archiver);
+        archiver_save_retention(archiver, false);
+        archiver_report_health(archiver, has_more);
         sleep_until(has_more ? 0 : next_at_ms);
     }
 }
@@ -199,8 +204,11 @@ static void stop(struct archiver *archiver)
     if (archiver->job != NULL) {
         archive_job_cancel(archiver->job);
     }
+    if (archiver->reread != NULL) {
+        archive_job_cancel(archiver->reread);
+    }
     for (const uint64_t end_ms = clock_monotonic_ms() + STOP_MS;
-         archiver->job != NULL && clock_monotonic_ms() < end_ms;) {
+         (archiver->job != NULL || archiver->reread != NULL) && clock_monotonic_ms() < end_ms;) {
         (void)poll(NULL, 0, SLICE_MS);
         archiver_finish_job(archiver);
     }
@@ -214,6 +222,7 @@ static void stop(struct archiver *archiver)
         return;
     }
     (void)hold_log(archiver); /* Otherwise the nodes hold a little more. */
+    archiver_save_retention(archiver, true);
     char time[ARCHIVE_TIME_SIZE];
     const uint64_t latest_ms = catalog_latest_ms(archiver->catalog);
     if (latest_ms == 0) {
@@ -297,7 +306,8 @@ enum cli_exit archiver_run(const struct backup_request *request,
     follow(&archiver);
     stop(&archiver);
     const enum cli_exit code = archiver.has_failed ? CLI_ERROR : CLI_OK;
-    if (archiver.job != NULL) {
+    archiver_clear_health(&archiver);
+    if (archiver.job != NULL || archiver.reread != NULL) {
         _Exit((int)code); /* The job waits for an answer, and uses what an exit would free. */
     }
     close_archiver(&archiver);

@@ -5,8 +5,13 @@
 #include "cli/backup/backup.h"
 
 struct archiver_options {
-    uint64_t retain_ms;
-    uint64_t base_interval_ms;
+    uint64_t retain_ms; /* 0 = the stored one. */
+    bool confirms_retention;
+    uint64_t base_interval_ms; /* 0 = it follows the retention. */
+    uint64_t base_replay_ms;
+    uint64_t reread_interval_ms;
+    uint64_t reread_rate;    /* Bytes a second. */
+    const char *health_file; /* NULL = none. */
     uint64_t leaderless_interval_ms;
 };
 

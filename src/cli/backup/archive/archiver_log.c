@@ -2,7 +2,7 @@
 #include "base/os/clock.h"
 #include "cli/backup/archive/archiver_private.h"
 #include "cli/backup/archive/recall.h"
-#include "cli/backup/archive/retention.h"
+#include "cli/backup/archive/schedule.h"
 #include "db/archive/entry_summary.h"
 
 #include <inttypes.h>
@@ -37,6 +37,7 @@ static void note_command(struct archiver *archiver,
                          const struct raft_entry *entry)
 {
     archiver->catalog->end.change_count += !entry_is_locking(entry->payload, archiver->arguments);
+    archiver->replay_ns += schedule_replay_ns(entry->payload, archiver->arguments);
     if (entry_is_flush(entry->payload, archiver->arguments)) {
         catalog_event_write(
             &archiver->flushes,
@@ -136,7 +137,7 @@ bool archiver_commit(struct archiver *archiver)
         log_tracker_save_map(tracker, &catalog->map);
         log_tracker_save_positions(tracker, &catalog->positions);
     }
-    archiver->has_garbage |= catalog_expire(catalog, archiver->options.retain_ms);
+    archiver_expire(archiver);
     archiver->committed_at_ms = clock_monotonic_ms();
     if (archiver->changed_at_ms > archiver->cataloged_at_ms &&
         archiver->committed_at_ms >= archiver->cataloged_at_ms + CATALOG_MS) {

@@ -1,5 +1,6 @@
 /* The archiver's state. archiver.c has its loop, archiver_log.c stores what the log tracker
- * delivers, and archiver_jobs.c starts bases and upkeep.
+ * delivers, archiver_jobs.c starts bases, upkeep and rereading, and archiver_retention.c lets bases
+ * expire.
  *
  * The tracker's positions are committed together with the entries before them, and the nodes hear
  * of them only then. So the archiver may die at any point. */
@@ -9,8 +10,11 @@
 #include "cli/backup/archive/archiver.h"
 #include "cli/backup/archive/event_names.h"
 #include "cli/backup/archive/job.h"
+#include "cli/backup/archive/retention.h"
 #include "cli/backup/archive/writer.h"
 #include "cli/backup/log_client.h"
+
+#include <stdatomic.h>
 
 /* Fields that end in `at_ms` are of the monotonic clock. */
 struct archiver {
@@ -53,6 +57,26 @@ struct archiver {
     unsigned failed_bases; /* In a row. */
     uint64_t base_at_ms;   /* No base starts before, ... */
     uint64_t upkeep_at_ms; /* ... and no upkeep. */
+
+    uint64_t room_at_ms;       /* No deletion in a full store is tried before. */
+    uint64_t uncommitted_base; /* It is in the catalog, and its commit is under way; 0 = none. */
+    uint64_t replay_ns;        /* The cost of the log after the last full base, as far as seen. */
+    uint64_t replay_before_ns; /* Of the log before the base that is being taken. */
+
+    struct archive_job *reread; /* Owned; NULL = none runs. It runs beside `job`. */
+    uint64_t reread_at_ms;
+    uint64_t announce_at_ms; /* Until then, the announcement waits for the first rereading. */
+
+    uint64_t health_at_ms; /* The health file is not written before. */
+    bool has_health_failed;
+
+    struct retention retention;
+    uint64_t boot;             /* Of its clock. */
+    uint64_t retention_number; /* Of the newest stored object. */
+    bool is_retention_unsaved; /* More than its ages has changed. */
+    uint64_t retention_saved_at_ms;
+    uint64_t retention_retry_at_ms; /* 0 = the last save has succeeded. */
+    uint64_t remind_at_ms;          /* Of a pending retention. */
 };
 
 /* archiver.c */
@@ -74,8 +98,26 @@ bool archiver_check_time(struct archiver *archiver);
 
 /* Commits the result of a job that has ended. */
 void archiver_finish_job(struct archiver *archiver);
-/* Before the logs are read: starts the upkeep of a resumed archive, even if its store is full. */
+/* Before the logs are read: loads the retention, and starts to check a resumed archive. */
 void archiver_start_first_job(struct archiver *archiver);
 void archiver_start_job(struct archiver *archiver);
+/* When the store is full: deletes garbage, or else the oldest expired base with its log. It commits
+ * nothing. True if the write is worth repeating at once. */
+bool archiver_make_room(struct archiver *archiver, const atomic_bool *is_cancelled);
+/* After each round whose writes have succeeded. `has_more`: it is catching up. */
+void archiver_report_health(struct archiver *archiver, bool has_more);
+void archiver_clear_health(struct archiver *archiver);
+
+/* archiver_retention.c */
+
+/* Loads the retention, applies the options to it, and announces it. False after a message. */
+bool archiver_open_retention(struct archiver *archiver);
+/* Stores it if it has changed, or its ages are due. A failure is a warning. */
+void archiver_save_retention(struct archiver *archiver, bool is_urgent);
+/* Removes the expired bases from the catalog, and logs each. */
+void archiver_expire(struct archiver *archiver);
+/* The bases that a full store gives up next (retention_spare_count). */
+size_t archiver_spare_bases(struct archiver *archiver);
+void archiver_drop_spare_bases(struct archiver *archiver);
 
 #endif

@@ -9,12 +9,15 @@
 #include <limits.h>
 #include <sys/stat.h>
 
-#define FILE_KEY_SIZE (PATH_MAX + 100)
+#define FILE_KEY_SIZE     (PATH_MAX + 100)
+#define REREAD_BLOCK_SIZE ((size_t)64 * 1024)
 
 struct base_check {
     struct archive *archive;
     struct object_store *store; /* Of the base. */
     json_t *known;
+    base_files_pace_fn pace; /* For rereading. */
+    void *context;
 };
 
 /* Directories share files by hard links, which a copy of the archive may have separated. */
@@ -76,19 +79,54 @@ static int verify_shard(const struct base_check *check, const json_t *data)
     return Q_OK;
 }
 
-static int check_base(struct archive *archive,
+static int reread_file(const struct base_check *check, const struct data_file *file)
+{
+    struct data_reader reader;
+    data_reader_init(&reader, check->store, file);
+    int result = Q_OK;
+    while (result == Q_OK && data_reader_left(&reader) > 0) {
+        const uint64_t left = data_reader_left(&reader);
+        struct bytes block;
+        result = data_reader_take(
+            &reader, left < REREAD_BLOCK_SIZE ? (size_t)left : REREAD_BLOCK_SIZE, &block);
+        if (result == Q_OK && !check->pace(check->context, block.size)) {
+            result = Q_EAGAIN;
+        }
+    }
+    result = result == Q_OK ? data_reader_verify(&reader) : result;
+    if (result != Q_OK) {
+        data_reader_explain(&reader, result, check->archive->error, ARCHIVE_ERROR_SIZE);
+    }
+    data_reader_deinit(&reader);
+    return result;
+}
+
+static int reread_shard(const struct base_check *check, const json_t *data)
+{
+    struct shard_chain chain;
+    manifest_get_chain(data, &chain);
+    int result = Q_OK;
+    for (size_t i = 0; i < chain.count && result == Q_OK; i++) {
+        char key[FILE_KEY_SIZE];
+        if (json_object_get(check->known, file_key(check->store, &chain.files[i], key)) == NULL) {
+            result = reread_file(check, &chain.files[i]);
+        }
+    }
+    return result;
+}
+
+static int check_base(struct base_check check,
                       uint64_t number,
-                      json_t *known,
                       int (*check_shard)(const struct base_check *check, const json_t *data))
 {
     char folder[ARCHIVE_FOLDER_SIZE];
     json_t *manifest = NULL;
-    int result = archive_load_manifest(archive, archive_base_folder(number, folder), &manifest);
+    int result =
+        archive_load_manifest(check.archive, archive_base_folder(number, folder), &manifest);
     if (result != Q_OK) {
         return result;
     }
-    const struct base_check check = {
-        .archive = archive, .store = object_store_at(archive->store, folder), .known = known};
+    check.store = object_store_at(check.archive->store, folder);
     json_t *entries = manifest_entries(manifest);
     for (size_t i = 0; i < json_array_size(entries) && result == Q_OK; i++) {
         result = check_shard(&check, json_array_get(entries, i));
@@ -104,10 +142,19 @@ static int check_base(struct archive *archive,
 
 int base_files_stat(struct archive *archive, uint64_t number, json_t *known)
 {
-    return check_base(archive, number, known, stat_shard);
+    return check_base((struct base_check){.archive = archive, .known = known}, number, stat_shard);
 }
 
 int base_files_verify(struct archive *archive, uint64_t number, json_t *known)
 {
-    return check_base(archive, number, known, verify_shard);
+    return check_base((struct base_check){.archive = archive, .known = known}, number,
+                      verify_shard);
+}
+
+int base_files_reread(
+    struct archive *archive, uint64_t number, json_t *known, base_files_pace_fn pace, void *context)
+{
+    const struct base_check check = {
+        .archive = archive, .known = known, .pace = pace, .context = context};
+    return check_base(check, number, reread_shard);
 }

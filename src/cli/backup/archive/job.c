@@ -4,6 +4,7 @@
 #include "base/os/heap.h"
 #include "cli/backup/archive/base_files.h"
 #include "cli/backup/archive/bases.h"
+#include "cli/backup/archive/reread.h"
 #include "cli/backup/archive/upkeep.h"
 #include "cli/locator.h"
 
@@ -159,10 +160,23 @@ static bool do_upkeep(struct archive_job *job)
     return is_deleted && packed == Q_OK && job->task.bases != BASES_UNKNOWN;
 }
 
+static bool reread(struct archive_job *job)
+{
+    const int result =
+        archive_reread(&job->archive, job->task.rate, &job->is_cancelled, &job->task.replay_ns);
+    /* After a cancellation, the files may have expired. */
+    job->task.bases = job->is_cancelled ? BASES_UNKNOWN : judge_files(job, result);
+    return result == Q_OK;
+}
+
 static void *run(void *context)
 {
     struct archive_job *job = context;
-    job->task.has_succeeded = job->task.takes_base ? take_base(job) : do_upkeep(job);
+    switch (job->task.kind) {
+    case TASK_BASE: job->task.has_succeeded = take_base(job); break;
+    case TASK_UPKEEP: job->task.has_succeeded = do_upkeep(job); break;
+    case TASK_REREAD: job->task.has_succeeded = reread(job); break;
+    }
     job->is_done = true;
     return NULL;
 }

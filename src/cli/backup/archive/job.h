@@ -1,5 +1,5 @@
-/* The archiver's slow work, in a thread beside the one that follows the logs: a base, or upkeep.
- * A job prints its own errors, and never writes the catalog. */
+/* The archiver's slow work, in a thread beside the one that follows the logs: a base, upkeep,
+ * or rereading. A job prints its own errors, and never writes the catalog. */
 #ifndef Q_CLI_BACKUP_ARCHIVE_JOB_H
 #define Q_CLI_BACKUP_ARCHIVE_JOB_H
 
@@ -9,19 +9,25 @@
 /* Of the bases from which the latest time is restored, and of the log after them. */
 enum bases_state { BASES_UNKNOWN, BASES_PRESENT, BASES_LOST };
 
+/* Upkeep looks for missing files, and packs segments. */
+enum archive_task_kind { TASK_BASE, TASK_UPKEEP, TASK_REREAD };
+
 struct archive_task {
-    bool takes_base; /* Otherwise it is upkeep, which checks files, packs segments, ... */
-    bool deletes;    /* ... and deletes what the catalog does not cover. */
-    /* The job sets `id` and the sizes, and raises `time_ms`. */
+    enum archive_task_kind kind;
+    bool deletes; /* Upkeep also deletes what the catalog does not cover. */
+    /* The job sets `id` and the sizes, and raises `time_ms`. Rereading has only the number. */
     struct catalog_base base;
-    uint64_t previous_base; /* To share leaderless data with; 0 = none. */
-    bool checks_previous;   /* It is not used if it is damaged. */
-    uint64_t map_version;   /* At base.start. A base with an older map could lack a shard. */
+    uint64_t previous_base;   /* To share leaderless data with; 0 = none. */
+    bool checks_previous;     /* It is not used if it is damaged. */
+    uint64_t map_version;     /* At base.start. A base with an older map could lack a shard. */
+    uint64_t rate;            /* Of rereading, in bytes a second. */
+    uint64_t known_replay_ns; /* The part of `replay_ns` that the archiver has counted. */
 
     bool has_succeeded;
     uint64_t stored_size;   /* Bytes that the base has added. */
     uint64_t next_pack;     /* For the catalog, after upkeep. */
-    enum bases_state bases; /* After upkeep. */
+    enum bases_state bases; /* After upkeep and rereading. */
+    uint64_t replay_ns;     /* After rereading: the cost of the log that it has read. */
 };
 
 struct archive_job;

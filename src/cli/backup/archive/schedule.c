@@ -1,10 +1,23 @@
 #include "cli/backup/archive/schedule.h"
 
+#include "db/archive/entry_summary.h"
+
 static uint64_t expected_size(const struct catalog_base *full, uint64_t cluster_size)
 {
     const uint64_t growth =
         cluster_size > full->cluster_size ? cluster_size - full->cluster_size : 0;
     return full->rows_size + growth;
+}
+
+/* The catalog gives a lower bound, for the time after a restart until the log has been reread. */
+static uint64_t replay_cost_ns(const struct catalog *catalog,
+                               const struct catalog_base *full,
+                               uint64_t counted_ns)
+{
+    const uint64_t bound_ns =
+        (catalog->end.change_count - full->start.change_count) * SCHEDULE_STEP_NS +
+        (catalog->end.log_size - full->start.log_size) * SCHEDULE_BYTE_NS;
+    return counted_ns > bound_ns ? counted_ns : bound_ns;
 }
 
 enum schedule_need schedule_next_base(const struct catalog *catalog,
@@ -17,9 +30,10 @@ enum schedule_need schedule_next_base(const struct catalog *catalog,
     if (full == NULL || last == NULL) {
         return SCHEDULE_FULL_BASE;
     }
-    const uint64_t log_size = catalog->end.log_size - full->start.log_size;
-    if (log_size >= SCHEDULE_LOG_SIZE_MIN &&
-        log_size / SCHEDULE_LOG_FACTOR >= expected_size(full, input->cluster_size)) {
+    const uint64_t replay_ns = replay_cost_ns(catalog, full, input->replay_ns);
+    if (replay_ns / 1000000 >= input->replay_limit_ms &&
+        replay_ns / (SCHEDULE_LOG_FACTOR * SCHEDULE_BYTE_NS) >=
+            expected_size(full, input->cluster_size)) {
         return SCHEDULE_FULL_BASE;
     }
     /* Only a later full base lets old changes and leaderless bases expire. */
@@ -31,4 +45,9 @@ enum schedule_need schedule_next_base(const struct catalog *catalog,
         return SCHEDULE_LEADERLESS_BASE;
     }
     return SCHEDULE_NOTHING;
+}
+
+uint64_t schedule_replay_ns(struct bytes payload, struct bytes *scratch)
+{
+    return entry_step_count(payload, scratch) * SCHEDULE_STEP_NS + payload.size * SCHEDULE_BYTE_NS;
 }

@@ -4,11 +4,13 @@
 
 #include "cli/backup/archive/catalog.h"
 
-/* A full base is due once the log since the last one is so many times its expected size, and has
- * the minimum size. That bounds both the share of bases in the archive and the work of a restore.
- */
-#define SCHEDULE_LOG_FACTOR   4
-#define SCHEDULE_LOG_SIZE_MIN (UINT64_C(256) * 1024 * 1024)
+/* The estimated cost of replaying a log: for each command or pair of arguments, and for each byte
+ * before compression. */
+#define SCHEDULE_STEP_NS UINT64_C(15000)
+#define SCHEDULE_BYTE_NS UINT64_C(30)
+/* A full base is due once replaying the log since the last one costs more than the limit, and so
+ * many times as much as the bytes of a new base. So large data is not copied every few minutes. */
+#define SCHEDULE_LOG_FACTOR 4
 /* A base that is further in the future was taken under a wrong clock, and restores nothing. */
 #define SCHEDULE_FUTURE_MS (UINT64_C(60) * 1000)
 
@@ -16,6 +18,8 @@ struct schedule_input {
     uint64_t now_ms;       /* Cluster time. */
     uint64_t cluster_size; /* Of the Raft keyspaces, as the cluster reports it. */
     bool has_leaderless;
+    uint64_t replay_ns; /* Of the log since the last full base. It may lack a part. */
+    uint64_t replay_limit_ms;
     uint64_t base_interval_ms;
     uint64_t leaderless_interval_ms;
 };
@@ -24,5 +28,7 @@ enum schedule_need { SCHEDULE_NOTHING, SCHEDULE_FULL_BASE, SCHEDULE_LEADERLESS_B
 
 enum schedule_need schedule_next_base(const struct catalog *catalog,
                                       const struct schedule_input *input);
+/* The cost of a command entry. `scratch` has room for REQUEST_ARGS_MAX. */
+uint64_t schedule_replay_ns(struct bytes payload, struct bytes *scratch);
 
 #endif

@@ -123,6 +123,17 @@ static void advance(struct catalog *catalog, uint64_t now_ms, uint64_t choice)
     }
 }
 
+/* With the ages that the catalog gives. True if any base has expired. */
+static bool expire(struct catalog *catalog, uint64_t retain_ms)
+{
+    struct retention retention;
+    retention_init(&retention, catalog, (struct retention_clock){0});
+    retention_request(&retention, retain_ms, true);
+    const size_t count = retention_expired_count(&retention, catalog);
+    catalog_drop_bases(catalog, count);
+    return count > 0;
+}
+
 static void store_and_load(struct catalog *catalog)
 {
     struct buf bytes = {0};
@@ -158,7 +169,7 @@ TEST(retention_changes_the_plan_of_no_time_that_is_kept)
             const uint64_t choice = prng_below(&prng, 16);
             advance(&all.catalog, now_ms, choice);
             advance(&kept.catalog, now_ms, choice);
-            (void)catalog_expire(&kept.catalog, retain_ms);
+            (void)expire(&kept.catalog, retain_ms);
             store_and_load(&kept.catalog);
             for (uint64_t at = catalog_latest_ms(&all.catalog) - retain_ms; at <= now_ms; at++) {
                 expect_same_plan(&all, &kept, at);
@@ -176,7 +187,7 @@ TEST(bases_add_at_most_a_quarter_to_the_log_however_the_data_grows)
     for (uint64_t new_percent = 0; new_percent <= 100; new_percent += 5) {
         struct catalog catalog;
         struct schedule_input input = {
-            .now_ms = 1, .cluster_size = 500 * MIB, .base_interval_ms = 9};
+            .now_ms = 1, .cluster_size = 500 * MIB, .base_interval_ms = 9, .replay_limit_ms = 1000};
         uint64_t bases_size = 0;
         catalog_init(&catalog, 1, CLUSTER);
         for (; catalog.end.log_size < 100000 * MIB; catalog.end.log_size += 100 * MIB) {
@@ -197,8 +208,10 @@ TEST(bases_add_at_most_a_quarter_to_the_log_however_the_data_grows)
 TEST(age_brings_a_full_base_only_after_a_change)
 {
     struct catalog catalog;
-    struct schedule_input input = {
-        .now_ms = 1100, .base_interval_ms = 100, .leaderless_interval_ms = 10};
+    struct schedule_input input = {.now_ms = 1100,
+                                   .base_interval_ms = 100,
+                                   .leaderless_interval_ms = 10,
+                                   .replay_limit_ms = 60000};
     catalog_init(&catalog, 1, CLUSTER);
     (void)add_base(&catalog, input.now_ms + SCHEDULE_FUTURE_MS + 1, true);
     EXPECT(schedule_next_base(&catalog, &input) == SCHEDULE_FULL_BASE);
@@ -325,7 +338,7 @@ TEST(packs_replace_segments_and_expire_like_them)
     EXPECT(read_entries(&scene, 1) == 2010 && read_entries(&scene, 1501) == 2010);
     EXPECT(archive_pack_segments(archive, &goes_on) == Q_OK && !has(&scene, left_over));
 
-    EXPECT(!catalog_expire(&archive->catalog, 510) && catalog_expire(&archive->catalog, 509));
+    EXPECT(!expire(&archive->catalog, 510) && expire(&archive->catalog, 509));
     EXPECT(archive_writer_commit(&scene.writer) == Q_OK);
     EXPECT(archive_delete_log(archive, &goes_on) == Q_OK && read_entries(&scene, 1501) == 2010);
     EXPECT(!has(&scene, "log/000000000.pack") && !has(&scene, "events/000000000000.events"));
