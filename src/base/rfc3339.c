@@ -1,6 +1,11 @@
 #include "base/rfc3339.h"
 
 #include "base/cursor.h"
+#include "base/text.h"
+
+#define FORMS                                                                                      \
+    "a time looks like 2026-03-01T14:05:09Z, 2026-03-01 15:05+01, 2026-03-01 14:05:09.250 UTC, "   \
+    "or a Unix time"
 
 static bool at_digit(const struct reader *r)
 {
@@ -45,17 +50,51 @@ static int64_t read_fraction_ms(struct reader *r)
     return ms;
 }
 
-static int64_t read_zone_minutes(struct reader *r)
+/* Takes the rest of the text if it is that word, in any case. */
+static bool take_last_word(struct reader *r, const char *lower_case)
 {
-    if (take(r, "Zz")) {
-        return 0;
+    const size_t size = strlen(lower_case);
+    bool is_equal = !r->failed && reader_left(r) == size;
+    for (size_t i = 0; is_equal && i < size; i++) {
+        is_equal = (r->at[i] | 0x20) == (uint8_t)lower_case[i];
+    }
+    r->at += is_equal ? size : 0;
+    return is_equal;
+}
+
+static bool is_only_letters(struct reader r)
+{
+    bool are_letters = !r.failed && reader_left(&r) > 0;
+    while (are_letters && reader_left(&r) > 0) {
+        const int lower = read_u8(&r) | 0x20;
+        are_letters = lower >= 'a' && lower <= 'z';
+    }
+    return are_letters;
+}
+
+/* Reads the rest of the text. Returns NULL, or what is wrong. */
+static const char *read_zone(struct reader *r, int64_t *out_minutes)
+{
+    if (reader_is_done(r)) {
+        return "the time has no zone: add Z for UTC, or an offset such as +01:00";
+    }
+    (void)take(r, " ");
+    *out_minutes = 0;
+    if (take_last_word(r, "z") || take_last_word(r, "utc") || take_last_word(r, "gmt")) {
+        return NULL;
+    }
+    if (is_only_letters(*r)) {
+        return "only UTC and GMT are known by name, because other names are ambiguous: give the "
+               "hour from 00 to 23, and an offset such as +01:00";
     }
     const int64_t sign = take(r, "+") ? 1 : take(r, "-") ? -1 : 0;
     const int64_t hours = read_field(r, 2, NULL);
-    (void)take(r, ":"); /* The %z of date(1) has none. */
-    const int64_t minutes = read_field(r, 2, NULL);
-    r->failed |= sign == 0 || hours > 23 || minutes > 59;
-    return sign * (hours * 60 + minutes);
+    const int64_t minutes = take(r, ":") || at_digit(r) ? read_field(r, 2, NULL) : 0;
+    *out_minutes = sign * (hours * 60 + minutes);
+    if (*out_minutes == 0 && take(r, " ")) {
+        r->failed = !take_last_word(r, "utc"); /* Go prints "+0000 UTC". */
+    }
+    return reader_is_done(r) && sign != 0 && hours <= 23 && minutes <= 59 ? NULL : FORMS;
 }
 
 static int64_t leap_years_through(int64_t year)
@@ -71,22 +110,42 @@ static int64_t days_before(int64_t year, int64_t month)
            leap_years_through(1969);
 }
 
-const char *rfc3339_read(struct bytes text, uint64_t *out_ms)
+/* The number of digits gives the unit. Other counts would let 202603011405 pass for a Unix time. */
+static const char *read_unix_time(struct reader r, uint64_t *out_ms)
 {
-    struct reader r = reader_of(text);
+    uint64_t ms = 0;
+    size_t digit_count = 0;
+    for (; at_digit(&r); digit_count++) {
+        const uint64_t digit = (uint64_t)(read_u8(&r) - '0');
+        ms = digit_count < 13 ? ms * 10 + digit : ms;
+    }
+    if (digit_count == 10) {
+        ms = ms * 1000 + (uint64_t)read_fraction_ms(&r);
+    }
+    if (!reader_is_done(&r)) {
+        return FORMS;
+    }
+    if (digit_count != 10 && digit_count != 13 && digit_count != 16 && digit_count != 19) {
+        return "a Unix time has 10 digits for seconds, or 13, 16 or 19 for smaller units";
+    }
+    *out_ms = ms;
+    return NULL;
+}
+
+static const char *read_date_and_time(struct reader r, uint64_t *out_ms)
+{
     const int64_t year = read_field(&r, 4, "-");
     const int64_t month = read_field(&r, 2, "-");
     const int64_t day = read_field(&r, 2, "Tt ");
     const int64_t hour = read_field(&r, 2, ":");
-    const int64_t minute = read_field(&r, 2, ":");
-    const int64_t second = read_field(&r, 2, NULL);
-    const int64_t fraction_ms = read_fraction_ms(&r);
-    if (reader_is_done(&r)) {
-        return "the time has no zone: add Z for UTC, or an offset such as +01:00";
-    }
-    const int64_t zone = read_zone_minutes(&r);
-    if (!reader_is_done(&r)) {
-        return "a time looks like 2026-03-01T14:05:09Z or 2026-03-01T15:05:09.250+01:00";
+    const int64_t minute = read_field(&r, 2, NULL);
+    const bool has_seconds = take(&r, ":");
+    const int64_t second = has_seconds ? read_field(&r, 2, NULL) : 0;
+    const int64_t fraction_ms = has_seconds ? read_fraction_ms(&r) : 0;
+    int64_t zone = 0;
+    const char *problem = read_zone(&r, &zone);
+    if (problem != NULL) {
+        return problem;
     }
     if (month < 1 || month > 12 || day < 1 || hour > 23 || minute > 59 || second > 60 ||
         day > days_before(year, month + 1) - days_before(year, month)) {
@@ -99,4 +158,13 @@ const char *rfc3339_read(struct bytes text, uint64_t *out_ms)
     /* A leap second has no number of its own. */
     *out_ms = (uint64_t)(minutes * 60000 + (second < 60 ? second * 1000 + fraction_ms : 59999));
     return NULL;
+}
+
+const char *rfc3339_read(struct bytes text, uint64_t *out_ms)
+{
+    struct reader r = reader_of(text_trim(text));
+    const bool has_prefix = take(&r, "@"); /* As date(1) takes it. */
+    const bool is_date = reader_left(&r) > 4 && r.at[4] == '-';
+    return has_prefix || (at_digit(&r) && !is_date) ? read_unix_time(r, out_ms)
+                                                    : read_date_and_time(r, out_ms);
 }

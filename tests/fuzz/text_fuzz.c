@@ -41,7 +41,10 @@ static void check_quantities(struct bytes input)
         Q_CHECK(quantity_parse_duration(input, QUANTITY_MS, &again));
         Q_CHECK(again == value * 1000 || again == value); /* The second has no unit. */
     }
-    Q_CHECK(rfc3339_read(input, &value) != NULL || value < UINT64_C(1) << 48);
+    if (rfc3339_read(input, &value) == NULL) {
+        Q_CHECK(value < UINT64_C(1) << 48);
+        Q_CHECK(rfc3339_read(text_trim(input), &again) == NULL && again == value);
+    }
     bool truth = false;
     Q_CHECK(!quantity_parse_boolean(input, &truth) || text_trim(input).size <= strlen("false"));
 }
