@@ -3,9 +3,11 @@
  * A pack is written before its segments are deleted. So a segment that is not found is in a pack,
  * or is missing. */
 #include "base/err.h"
+#include "base/min_max.h"
 #include "base/os/heap.h"
 #include "cli/backup/archive/chain.h"
 #include "cli/backup/archive/link.h"
+#include "cli/backup/archive/read_ahead.h"
 #include "cli/backup/archive/segment.h"
 
 #include <stdio.h>
@@ -18,6 +20,7 @@ struct archive_cursor {
     uint64_t final_watermark_ms;
     struct object_reader *pack;   /* Owned, and at next_segment; NULL = none is open. */
     char name[ARCHIVE_NAME_SIZE]; /* Of the object that is being read. */
+    struct read_ahead *ahead;     /* Owned. */
     struct buf body;
     uint64_t hash; /* For chain_check_link. */
     struct segment_reader reader;
@@ -56,6 +59,20 @@ static int find_in_pack(struct archive_cursor *cursor, uint64_t number)
     return result;
 }
 
+/* Reads a segment from its own object. */
+static int read_single(struct archive_cursor *cursor, uint64_t number)
+{
+    struct archive *archive = cursor->archive;
+    struct buf stored = {0};
+    if (!read_ahead_take(cursor->ahead, number, &stored)) {
+        return archive_get(archive, ENVELOPE_SEGMENT, number, &cursor->body);
+    }
+    const struct envelope_place place = archive_place(archive, ENVELOPE_SEGMENT, number);
+    const int result = envelope_read(buf_bytes(&stored), place, &cursor->body);
+    buf_deinit(&stored);
+    return archive_decode_result(archive, cursor->name, result);
+}
+
 static int load_segment(struct archive_cursor *cursor, uint64_t number)
 {
     if (cursor->pack != NULL && number % ARCHIVE_PACK_SEGMENTS != 0) {
@@ -64,7 +81,13 @@ static int load_segment(struct archive_cursor *cursor, uint64_t number)
     object_reader_close(cursor->pack);
     cursor->pack = NULL;
     (void)archive_object_name(ENVELOPE_SEGMENT, number, cursor->name);
-    const int result = archive_get(cursor->archive, ENVELOPE_SEGMENT, number, &cursor->body);
+    const int result = read_single(cursor, number);
+    if (result == Q_OK) {
+        /* The next folder may be a pack. */
+        const uint64_t folder_end = (number / ARCHIVE_PACK_SEGMENTS + 1) * ARCHIVE_PACK_SEGMENTS;
+        read_ahead_start(cursor->ahead, number + 1, min_u64(folder_end, cursor->end_segment),
+                         buf_size(&cursor->body));
+    }
     return result == Q_ENOTFOUND ? find_in_pack(cursor, number) : result;
 }
 
@@ -72,6 +95,7 @@ struct archive_cursor *archive_cursor_new(struct archive *archive, const struct 
 {
     struct archive_cursor *cursor = heap_alloc(sizeof *cursor);
     *cursor = (struct archive_cursor){.archive = archive,
+                                      .ahead = read_ahead_new(archive->store),
                                       .next_segment = plan->first_segment,
                                       .end_segment = plan->end_segment,
                                       .final_watermark_ms = plan->complete_ms};
@@ -114,6 +138,7 @@ void archive_cursor_free(struct archive_cursor *cursor)
 {
     if (cursor != NULL) {
         object_reader_close(cursor->pack);
+        read_ahead_free(cursor->ahead);
         buf_deinit(&cursor->body);
         heap_free(cursor);
     }
