@@ -27,7 +27,7 @@ cd "$(dirname "$0")/.."
 #   sim/audit/heap_count             counts the heap for a bound; no hash depends on it
 outside='base/os/(heap|heap_try|log|clock|pages|cpu_clock|fiber)'
 outside+='|store/(os_files|rocks|rocks_(filter|ingester|level0|load|options|reclaim))'
-outside+='|store/rocks_(layout|pace|properties)'
+outside+='|store/rocks_(layout|pace|properties|scratch)'
 outside+='|store/(compaction_gate|dead_bytes|disk_speed)'
 outside+='|sim/(main|run/(arguments|campaign|attempt|shrink|seeds_file)|crash/campaign)'
 outside+='|sim/audit/heap_count'

@@ -1,12 +1,13 @@
 #include "cli/backup/restore.h"
 
 #include "base/err.h"
-#include "base/os/clock.h"
+#include "base/min_max.h"
 #include "base/os/heap.h"
 #include "cli/admin/user.h"
 #include "cli/backup/backup.h"
 #include "cli/backup/backup_folder.h"
 #include "cli/backup/backup_scripts.h"
+#include "cli/backup/deadline_shift.h"
 #include "cli/credentials.h"
 
 #include <string.h>
@@ -29,6 +30,9 @@ static void print_json(const struct restore *restore, bool is_restored)
                                   json_integer((json_int_t)restore->users.added_count));
         (void)json_object_set_new(json, "open", json_boolean(restore->is_open));
     }
+    if (is_restored && restore->request->shifts_deadlines) {
+        (void)json_object_set_new(json, "shifted_ms", json_integer((json_int_t)restore->shift_ms));
+    }
     if (is_restored && restore->name[0] != '\0') {
         (void)json_object_set_new(json, "keyspace", json_string(restore->name));
         (void)json_object_set_new(
@@ -38,6 +42,36 @@ static void print_json(const struct restore *restore, bool is_restored)
     (void)json_object_update(json, restore->source->report);
     cluster_print_json(json, client->out);
     json_decref(json);
+}
+
+static void print_notes(const struct restore *restore, bool is_restored)
+{
+    const struct restore_request *request = restore->request;
+    FILE *out = request->client.out;
+    const char *at = json_string_value(json_object_get(restore->source->report, "at"));
+    const bool has_keys = is_restored && !request->only_users;
+    if (at != NULL) {
+        (void)fprintf(
+            out,
+            cluster_truth(restore->source->report, "exact")
+                ? "this is the state of %s%s\n"
+                : "this has every write up to %s, and some shards may have later ones%s\n",
+            at,
+            has_keys && !request->shifts_deadlines
+                ? ". Keys keep their deadlines, so those that have expired since are left out"
+                : "");
+    }
+    if (has_keys && request->shifts_deadlines) {
+        (void)fprintf(out, "the deadlines of keys and fields are %.3f s later than they were\n",
+                      (double)restore->shift_ms / 1000);
+    } else if (restore->writer.skipped > 0) {
+        (void)fprintf(out,
+                      "a restore with --shift-deadlines keeps the keys that have expired since\n");
+    }
+    if (restore->users.added_count + restore->users.kept_count > 0) {
+        (void)fprintf(out, "%zu users were added, %zu were there already\n",
+                      restore->users.added_count, restore->users.kept_count);
+    }
 }
 
 static void print_result(const struct restore *restore, bool is_restored)
@@ -82,20 +116,8 @@ static void print_result(const struct restore *restore, bool is_restored)
                       "written\n",
                       directory, keys);
     }
-    if (client->output == CLI_TABLE && at != NULL) {
-        (void)fprintf(
-            client->out,
-            cluster_truth(restore->source->report, "exact")
-                ? "this is the state of %s%s\n"
-                : "this has every write up to %s, and some shards may have later ones%s\n",
-            at,
-            is_restored && !restore->request->only_users
-                ? ". Keys keep their deadlines, so those that have expired since are left out"
-                : "");
-    }
-    if (client->output == CLI_TABLE && restore->users.added_count + restore->users.kept_count > 0) {
-        (void)fprintf(client->out, "%zu users were added, %zu were there already\n",
-                      restore->users.added_count, restore->users.kept_count);
+    if (client->output == CLI_TABLE) {
+        print_notes(restore, is_restored);
     }
 }
 
@@ -106,7 +128,12 @@ int restore_read(const struct restore *restore,
                  char error[OBJECT_ERROR_SIZE])
 {
     const struct restore_source *source = restore->source;
-    return source->read(source->context, data, visit, context, error, OBJECT_ERROR_SIZE);
+    if (restore->shift_ms == 0) {
+        return source->read(source->context, data, visit, context, error, OBJECT_ERROR_SIZE);
+    }
+    struct deadline_shift shift = {.by_ms = restore->shift_ms, .visit = visit, .context = context};
+    return source->read(source->context, data, deadline_shift_visit, &shift, error,
+                        OBJECT_ERROR_SIZE);
 }
 
 /* Visits a record, and says how far it is. */
@@ -220,6 +247,20 @@ static void close_session(struct restore *restore)
     json_decref(restore->cluster);
 }
 
+static void begin_writing(struct restore *restore)
+{
+    const struct cluster_time time = cluster_time_ask(&restore->request->client, &restore->session);
+    const uint64_t now_ms = cluster_time_now_ms(time);
+    restore->writer = (struct restore_writer){.session = &restore->session,
+                                              .time = time,
+                                              .is_repeated = restore->is_repeated,
+                                              .now_ms = now_ms,
+                                              .id = restore->id};
+    if (restore->request->shifts_deadlines) {
+        restore->shift_ms = now_ms - min_u64(now_ms, restore->source->time_ms);
+    }
+}
+
 static bool restore_all(struct restore *restore)
 {
     const struct restore_request *request = restore->request;
@@ -232,10 +273,9 @@ static bool restore_all(struct restore *restore)
     bool is_done = restore->cluster != NULL && restore_is_supported(restore) &&
                    (is_single ? restore_single_may_begin(restore) : restore_may_begin(restore)) &&
                    restore_make_keyspaces(restore);
-    restore->writer = (struct restore_writer){.session = &restore->session,
-                                              .is_repeated = restore->is_repeated,
-                                              .now_ms = clock_wall_ms(),
-                                              .id = restore->id};
+    if (is_done) {
+        begin_writing(restore);
+    }
     progress_begin(&restore->progress, request->client.errors, "restore");
     is_done = is_done && fill(restore);
     progress_end(&restore->progress);
@@ -370,10 +410,12 @@ bool restore_target_is_usable(const struct restore_request *request)
 enum cli_exit restore_from(const struct restore_request *request,
                            const struct restore_source *source)
 {
-    struct restore restore = {
-        .request = request, .source = source, .manifest = source->manifest, .id = source->id};
+    /* A restore with other deadlines cannot complete one that was interrupted. */
+    struct restore restore = {.request = request,
+                              .source = source,
+                              .manifest = source->manifest,
+                              .id = source->id + request->shifts_deadlines};
     const struct cluster_client *client = &request->client;
-    (void)json_object_del(restore.manifest, "root"); /* It has no keys. */
     backup_warn_of_imports(client, restore.manifest);
     restore.backup_keyspaces = json_incref(json_object_get(restore.manifest, "keyspaces"));
     progress_begin(&restore.progress, client->errors, "restore");
@@ -400,7 +442,18 @@ static int read_stored(void *store,
     return shard_read(store, data, visit, context, error, error_size);
 }
 
-enum cli_exit restore_run(const struct restore_request *request)
+uint64_t restore_backup_time_ms(const json_t *manifest)
+{
+    json_t *entries = manifest_entries(manifest);
+    uint64_t time_ms = 0;
+    for (size_t i = 0; i < json_array_size(entries); i++) {
+        time_ms = max_u64(time_ms, (uint64_t)cluster_number(json_array_get(entries, i), "time_ms"));
+    }
+    json_decref(entries);
+    return time_ms;
+}
+
+enum cli_exit restore_run(const struct restore_request *request, bool *out_is_base)
 {
     char error[OBJECT_ERROR_SIZE];
     struct object_store *store =
@@ -409,8 +462,12 @@ enum cli_exit restore_run(const struct restore_request *request)
     source.manifest = store != NULL ? manifest_load(store, &source.id, error, sizeof error) : NULL;
     if (source.manifest == NULL) {
         cluster_complain(&request->client, "%s", error);
+    } else {
+        source.time_ms = restore_backup_time_ms(source.manifest);
     }
-    const enum cli_exit code = source.manifest != NULL ? restore_from(request, &source) : CLI_ERROR;
+    *out_is_base = json_object_get(source.manifest, "root") != NULL;
+    const enum cli_exit code =
+        source.manifest != NULL && !*out_is_base ? restore_from(request, &source) : CLI_ERROR;
     json_decref(source.manifest);
     object_store_close(store);
     return code;

@@ -30,16 +30,23 @@ struct restore_request {
     bool is_in_place;     /* A single keyspace may be restored into keyspace 0. */
     bool skips_users;
     bool only_users;
-    bool verify_only; /* Looks at the files and at no cluster. */
+    bool shifts_deadlines; /* By the time that has passed since the source's state. */
+    bool verify_only;      /* Looks at the files and at no cluster. */
 };
 
-enum cli_exit restore_run(const struct restore_request *request);
+/* Does nothing if the backup is a full base of an archive, whose rows only a replay can read.
+ * *out_is_base is always written. */
+enum cli_exit restore_run(const struct restore_request *request, bool *out_is_base);
+/* The time of the last entry in any shard of a backup. The manifest's own times are those of the
+ * machine that took it. */
+uint64_t restore_backup_time_ms(const json_t *manifest);
 
 /* A backup whose records need not be in files. */
 struct restore_source {
     json_t
         *manifest; /* Borrowed, and changed: each entry of `data` gets its `keys` and `digest`. */
     uint64_t id;   /* By which a repeated restore recognises its own work. */
+    uint64_t time_ms; /* Of its state. */
     /* As shard_read (shard_reader.h); called several times for each entry. */
     int (*read)(void *source_context,
                 const json_t *data,
@@ -73,6 +80,7 @@ struct restore {
     uint64_t id;
     char marker[40]; /* The first keyspace's name until all is done. */
     bool is_repeated;
+    uint64_t shift_ms; /* What restore_read adds to deadlines. */
     struct cluster_session session;
     struct restore_writer writer;
     struct progress progress;

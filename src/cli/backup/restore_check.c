@@ -5,7 +5,7 @@
  * a key with siblings or expiring fields only those that expire soon are left out.
  */
 #include "base/err.h"
-#include "base/os/clock.h"
+#include "cli/backup/live_sums.h"
 #include "cli/backup/restore.h"
 
 #include <stdio.h>
@@ -17,116 +17,33 @@
 /* What Q.REPLACE adds to one key. */
 #define REPLACE_SIBLINGS_MAX 64
 
-struct sums {
-    uint64_t keys;
-    uint64_t digest;
-    uint64_t alive_ms; /* In: only what does not expire up to then. */
-    unsigned format;   /* In: of the records that are summed. */
-    /* Of the key that is being read. */
-    struct part_reader reader;
-    struct buf key;
-    struct record_shape shape;
-    struct buf parts; /* Those alive: kind u8, expires u64, then name and value with their sizes. */
+struct stored_shard {
+    const struct restore *restore;
+    const json_t *data;
+    char error[OBJECT_ERROR_SIZE];
 };
 
-static bool is_alive(const struct sums *sums, uint64_t expires_ms)
+static int read_stored_shard(void *source, record_visit_fn visit, void *context)
 {
-    return expires_ms == 0 || expires_ms > sums->alive_ms;
-}
-
-static void keep_part(struct sums *sums, const struct record_part *part)
-{
-    record_shape_add(&sums->shape, part);
-    buf_append_uint(&sums->parts, part->kind, 1);
-    buf_append_uint(&sums->parts, part->expires_ms, 8);
-    buf_append_uint(&sums->parts, part->name.size, 4);
-    buf_append(&sums->parts, part->name);
-    buf_append_uint(&sums->parts, part->value.size, 4);
-    buf_append(&sums->parts, part->value);
-}
-
-/* Adds the record that a node makes of the parts that were kept. */
-static void add_kept_parts(struct sums *sums)
-{
-    struct record head = {.key = buf_bytes(&sums->key)};
-    if (!record_shape_describe(&sums->shape, sums->format, &head)) {
-        return;
-    }
-    if (sums->reader.kind == RECORD_EXPIRING_HASH) {
-        head.expires_ms = sums->reader.expires_ms;
-        if (!is_alive(sums, head.expires_ms)) {
-            return;
-        }
-    }
-    uint8_t bytes[RECORD_HEAD_SIZE_MAX];
-    struct writer w = writer_of(bytes, sizeof bytes);
-    record_write_head(&w, &head);
-    uint64_t digest = record_digest_head(bytes_of(bytes, writer_size(&w)));
-    struct reader r = reader_of(buf_bytes(&sums->parts));
-    while (reader_left(&r) > 0) {
-        struct record_part part = {.kind = (enum record_kind)read_u8(&r)};
-        part.expires_ms = read_u64(&r);
-        part.name = read_sized(&r);
-        part.value = read_sized(&r);
-        struct bytes elements[RECORD_PART_ELEMENTS_MAX];
-        const size_t count = record_part_elements(&sums->shape, head.kind, &part, bytes, elements);
-        for (size_t i = 0; i < count; i++) {
-            digest = record_digest_value(digest, elements[i]);
-        }
-    }
-    sums->keys++;
-    sums->digest += digest;
-}
-
-static int add_record(void *context, const struct record *record)
-{
-    struct sums *sums = context;
-    struct record_part part;
-    const bool has_part = part_reader_take(&sums->reader, record, &part);
-    const enum record_kind kind = sums->reader.kind;
-    if (kind != RECORD_SIBLINGS && kind != RECORD_COMPOUND && kind != RECORD_EXPIRING_HASH) {
-        if (record->is_last && is_alive(sums, sums->reader.expires_ms)) {
-            sums->keys++;
-            sums->digest += record->digest;
-        }
-        return Q_OK;
-    }
-    if (record->kind != RECORD_ELEMENT) {
-        sums->shape = (struct record_shape){0};
-        buf_clear(&sums->parts);
-        buf_clear(&sums->key);
-        buf_append(&sums->key, record->key);
-    }
-    if (has_part && is_alive(sums, part.expires_ms)) {
-        keep_part(sums, &part);
-    }
-    if (record->is_last) {
-        add_kept_parts(sums);
-    }
-    return Q_OK;
-}
-
-static void sums_deinit(struct sums *sums)
-{
-    part_reader_deinit(&sums->reader);
-    buf_deinit(&sums->key);
-    buf_deinit(&sums->parts);
+    struct stored_shard *shard = source;
+    return restore_read(shard->restore, shard->data, visit, context, shard->error);
 }
 
 /* Of a keyspace in the backup. */
-static bool sum_backup(const struct restore *restore, const json_t *keyspace, struct sums *sums)
+static bool sum_backup(const struct restore *restore,
+                       const json_t *keyspace,
+                       struct live_sums *sums)
 {
     const json_t *data = json_object_get(keyspace, "data");
     for (size_t i = 0; i < json_array_size(data); i++) {
         struct shard_chain chain;
-        char error[OBJECT_ERROR_SIZE];
-        manifest_get_chain(json_array_get(data, i), &chain);
+        struct stored_shard shard = {.restore = restore, .data = json_array_get(data, i)};
+        manifest_get_chain(shard.data, &chain);
         if (restore->writer.expiring + restore->writer.skipped == 0) {
             sums->keys += chain.keys; /* It is what the manifest says. */
             sums->digest += chain.digest;
-        } else if (restore_read(restore, json_array_get(data, i), add_record, sums, error) !=
-                   Q_OK) {
-            cluster_complain(&restore->request->client, "%s", error);
+        } else if (live_sums_add(sums, read_stored_shard, &shard) != Q_OK) {
+            cluster_complain(&restore->request->client, "%s", shard.error);
             return false;
         }
     }
@@ -134,7 +51,7 @@ static bool sum_backup(const struct restore *restore, const json_t *keyspace, st
 }
 
 /* Q_OK; Q_EAGAIN: it took so long that keys beyond alive_ms may be gone; or a sentence was said. */
-static int sum_shard(struct cut_client *cuts, int64_t shard, struct sums *sums)
+static int sum_shard(struct cut_client *cuts, int64_t shard, struct live_sums *sums)
 {
     struct shard_table table = {0};
     int result = Q_EGONE;
@@ -161,7 +78,7 @@ static int sum_shard(struct cut_client *cuts, int64_t shard, struct sums *sums)
 }
 
 /* Of a keyspace in the cluster, by its name there. */
-static int sum_cluster(struct cut_client *cuts, const char *name, struct sums *sums)
+static int sum_cluster(struct cut_client *cuts, const char *name, struct live_sums *sums)
 {
     json_t *cluster = json_incref(cuts->cluster); /* Opening may replace it. */
     const json_t *shards = json_object_get(cluster, "shards");
@@ -183,21 +100,20 @@ static bool check_keyspace(struct restore *restore, struct cut_client *cuts, con
     const char *name = json_string_value(json_object_get(keyspace, "name"));
     const unsigned format = cut_record_format(restore->cluster, keyspace);
     uint64_t soon_ms = SOON_MS;
-    struct sums there = {0};
+    struct live_sums there = {0};
     int result = Q_EAGAIN;
     for (int tries = 0; tries < TRIES_MAX && result == Q_EAGAIN; tries++) {
-        there = (struct sums){.alive_ms = clock_wall_ms() + soon_ms, .format = format};
+        const uint64_t now_ms = cluster_time_now_ms(restore->writer.time);
+        there = (struct live_sums){.alive_ms = now_ms + soon_ms, .format = format};
         result = sum_cluster(cuts, is_first ? restore->marker : name, &there);
         soon_ms *= 10;
     }
-    struct sums here = {.alive_ms = there.alive_ms, .format = format};
+    struct live_sums here = {.alive_ms = there.alive_ms, .format = format};
     if (result == Q_EAGAIN) {
-        cluster_complain(&cuts->client, "the clocks of the cluster and of this machine differ by "
-                                        "more than an hour: set them");
+        cluster_complain(&cuts->client, "the cluster's clock has jumped ahead during the restore: "
+                                        "correct it, and repeat the command");
     }
-    const bool is_summed = result == Q_OK && sum_backup(restore, keyspace, &here);
-    sums_deinit(&here);
-    if (!is_summed) {
+    if (result != Q_OK || !sum_backup(restore, keyspace, &here)) {
         return false;
     }
     if (here.keys == there.keys && here.digest == there.digest) {

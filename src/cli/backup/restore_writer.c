@@ -1,7 +1,6 @@
 #include "cli/backup/restore_writer.h"
 
 #include "base/err.h"
-#include "base/os/clock.h"
 #include "db/types/type.h"
 
 #include <stdio.h>
@@ -127,7 +126,7 @@ static void push_list(struct restore_writer *writer, struct resp_pieces pieces)
 {
     char id[64];
     (void)snprintf(id, sizeof id, "%llu-%016llx_%llu",
-                   (unsigned long long)(clock_wall_ms() - ID_BEHIND_MS),
+                   (unsigned long long)(cluster_time_now_ms(writer->time) - ID_BEHIND_MS),
                    (unsigned long long)writer->id, (unsigned long long)++writer->last_push);
     const struct bytes first[PREFIX_COUNT + 2] = {
         bytes_of_text("Q.WITH"), bytes_of_text("REQID"), bytes_of_text(id),

@@ -16,6 +16,7 @@
 #ifndef Q_CLI_BACKUP_RESTORE_WRITER_H
 #define Q_CLI_BACKUP_RESTORE_WRITER_H
 
+#include "cli/backup/cluster_time.h"
 #include "cli/backup/part_reader.h"
 #include "cli/cluster_session.h"
 
@@ -23,11 +24,12 @@ struct restore_writer {
     struct cluster_session *session; /* Borrowed. Has the error after a failure. */
     session_refusal_fn refused;      /* May be NULL. */
     void *refused_context;
-    bool is_repeated;   /* Lists may be there already. */
-    bool replaces_sets; /* Then sets, too, are not what is there and what comes. */
-    uint64_t now_ms;    /* What expires up to then is left out. */
-    uint64_t id;        /* Of the backup; makes REQIDs unique. */
-    bool merges;        /* The keyspace is leaderless and has Q.RESTORE. */
+    struct cluster_time time; /* Of the REQIDs. */
+    bool is_repeated;         /* Lists may be there already. */
+    bool replaces_sets;       /* Then sets, too, are not what is there and what comes. */
+    uint64_t now_ms;          /* What expires up to then is left out. */
+    uint64_t id;              /* Of the backup; makes REQIDs unique. */
+    bool merges;              /* The keyspace is leaderless and has Q.RESTORE. */
     bool keeps_siblings;
     bool joins_strings; /* Small strings that do not expire are sent together, as MSET. */
     /* Out. */

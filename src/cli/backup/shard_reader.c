@@ -180,7 +180,7 @@ int shard_read(const struct object_store *backup,
     manifest_get_chain(data, &chain);
     if (chain.files[0].has_rows) {
         (void)snprintf(error, error_size,
-                       "%s is a base of an archive: restore the archive with --at",
+                       "%s is a base of an archive, which holds rows instead of records",
                        object_store_location(backup));
         return Q_EPROTO;
     }

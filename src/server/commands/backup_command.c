@@ -32,9 +32,15 @@ static const struct option_spec restore_specs[] = {
     SUBCOMMAND_OPTIONS,
     {"at", OPTION_TEXT, false, "latest",
      "time to restore from an archive, such as 2026-03-01T14:05:09Z", 0, 0, NULL},
+    {"span", OPTION_NUMBER, false, "",
+     "span of the archive to restore from, if several contain the time", 0, UINT32_MAX, NULL},
+    {"allow-earlier", OPTION_SWITCH, false, "false",
+     "if the time cannot be restored, restore the nearest earlier one", 0, 0, NULL},
+    {"shift-deadlines", OPTION_SWITCH, false, "false",
+     "give expiring keys and fields the time to live that they had at the restored time", 0, 0,
+     NULL},
     {"scratch-dir", OPTION_PATH, false, "",
-     "where an archive is replayed; needs room for twice the data (default: $TMPDIR, or /var/tmp)",
-     0, 0, NULL},
+     "where an archive is replayed (default: $TMPDIR, or /var/tmp)", 0, 0, NULL},
     {"host", OPTION_TEXT, false, "",
      "host at which a node serves Redis clients (default: found through --http)", 0, 0, NULL},
     {"port", OPTION_NUMBER, false, "",
@@ -222,10 +228,18 @@ static enum cli_exit restore_any(const struct options *options,
         cluster_complain(&request->client, "%s", error);
         return CLI_ERROR;
     }
-    const enum cli_exit code =
-        strcmp(options_origin(options, "at"), "default") != 0 || archive_exists(store)
-            ? restore_at(request, store, at_ms, scratch_parent(options))
-            : restore_run(request);
+    const bool has_span = options_is_set(options, "span");
+    const struct restore_at_options at = {
+        .at_ms = at_ms,
+        .span = has_span ? options_number(options, "span") : ARCHIVE_ANY_SPAN,
+        .allows_earlier = options_switch(options, "allow-earlier"),
+        .scratch_parent = scratch_parent(options)};
+    bool is_base = false;
+    enum cli_exit code =
+        strcmp(options_origin(options, "at"), "default") != 0 || has_span || archive_exists(store)
+            ? restore_at(request, store, &at)
+            : restore_run(request, &is_base);
+    code = is_base ? restore_base(request, &at) : code;
     object_store_close(store);
     return code;
 }
@@ -257,6 +271,7 @@ static enum cli_exit run_restore(const struct options *options, const struct clu
         .keyspace = text_or_null(options, "keyspace"),
         .name = text_or_null(options, "as"),
         .is_in_place = options_switch(options, "in-place"),
+        .shifts_deadlines = options_switch(options, "shift-deadlines"),
         .skips_users = options_switch(options, "no-users"),
         .only_users = options_switch(options, "users-only"),
         .verify_only = options_switch(options, "verify-only")};

@@ -1,13 +1,19 @@
 #include "server/restore_at/archive_replay.h"
 
 #include "base/err.h"
+#include "cli/backup/archive/restorable.h"
 #include "cli/backup/rows_file.h"
-#include "cli/cluster_client.h"
 #include "db/archive/row_page.h"
 
 #define QUEUE_SIZE_MAX ((size_t)16 * 1024 * 1024)
 /* A larger entry or row is in memory several times, so the engine makes room for it. */
 #define LARGE_ENTRY_SIZE ((size_t)8 * 1024 * 1024)
+
+static void pace(struct archive_replay *run)
+{
+    scratch_space_follow(&run->space, run->client, run->scratch_parent,
+                         scratch_engine_pace(&run->scratch));
+}
 
 /* ---- the base ---- */
 
@@ -25,6 +31,7 @@ static int load_row(void *context, struct bytes rest, struct bytes value)
     const struct engine_operation put = {ENGINE_PUT, storage_key_bytes(&key), value};
     int err = run->scratch.engine->ops->write(run->scratch.engine, &put, 1);
     err = err == Q_OK && value.size > LARGE_ENTRY_SIZE ? scratch_engine_shrink(&run->scratch) : err;
+    run->has_engine_failed = err != Q_OK;
     if (err != Q_OK) {
         scratch_engine_explain(&run->scratch, err, run->error, sizeof run->error);
     }
@@ -37,6 +44,7 @@ static int load_page(void *context, struct bytes page)
     run->bytes_read += page.size;
     progress_tell(&run->progress, (double)run->bytes_read / (double)(run->base_size + 1),
                   run->bytes_read);
+    pace(run);
     return row_page_read(page, load_row, run);
 }
 
@@ -50,23 +58,21 @@ static bool load_shard(struct archive_replay *run, const json_t *data)
         (void)snprintf(run->error, sizeof run->error, "%s: the rows of shard %u are malformed",
                        object_store_location(run->base), run->loading);
     }
+    if (err != Q_OK && !run->has_engine_failed) {
+        archive_replay_blame(run, FAILED_BASE, err);
+    }
     return err == Q_OK;
 }
 
-/* The entries of the manifest that are to be loaded. The caller owns the array. */
-static json_t *list_rows(const json_t *manifest, keyspace_id wanted)
+static bool open_scratch(struct archive_replay *run)
 {
-    json_t *rows = json_pack("[O]", json_object_get(manifest, "root"));
-    const json_t *keyspaces = json_object_get(manifest, "keyspaces");
-    for (size_t i = 0; i < json_array_size(keyspaces); i++) {
-        const json_t *keyspace = json_array_get(keyspaces, i);
-        json_t *data = json_object_get(keyspace, "data");
-        if ((wanted == KEYSPACE_NONE || cluster_number(keyspace, "id") == wanted) &&
-            cluster_truth(json_array_get(data, 0), "rows")) {
-            (void)json_array_extend(rows, data);
-        }
-    }
-    return rows;
+    const struct replay_input input = {
+        .base_size = run->base_size,
+        .log_size = run->archive != NULL ? archive_log_size(run->archive, run->plan) : 0};
+    return scratch_engine_open(&run->scratch, run->scratch_parent, input.base_size + input.log_size,
+                               run->error, sizeof run->error) &&
+           scratch_space_announce(&run->space, run->client, run->scratch_parent, input, run->error,
+                                  sizeof run->error);
 }
 
 static bool load_base(struct archive_replay *run, keyspace_id keyspace)
@@ -76,14 +82,14 @@ static bool load_base(struct archive_replay *run, keyspace_id keyspace)
                        object_store_location(run->base));
         return false;
     }
-    json_t *rows = list_rows(run->base_manifest, keyspace);
+    json_t *rows = archive_base_rows(run->base_manifest, keyspace);
     run->base_size = 0;
     run->bytes_read = 0;
     for (size_t i = 0; i < json_array_size(rows); i++) {
         run->base_size += (uint64_t)cluster_number(json_array_get(rows, i), "size");
     }
-    bool is_loaded = true;
-    progress_begin(&run->progress, run->progress_out, "base");
+    bool is_loaded = open_scratch(run);
+    progress_begin(&run->progress, run->client->errors, "base");
     for (size_t i = 0; is_loaded && i < json_array_size(rows); i++) {
         is_loaded = load_shard(run, json_array_get(rows, i));
     }
@@ -111,6 +117,7 @@ static bool add_entry(struct archive_replay *run, const struct archive_entry *ar
                                      .kind = (enum raft_entry_kind)archived->kind,
                                      .payload = archived->payload};
     run->bytes_read += entry.payload.size;
+    pace(run);
     const bool is_large = entry.payload.size > LARGE_ENTRY_SIZE;
     int err = is_large ? scratch_engine_shrink(&run->scratch) : Q_OK;
     err = err == Q_OK ? replay_add(run->replay, archived->shard, archived->index, &entry) : err;
@@ -135,32 +142,19 @@ static bool clock_was_ahead(struct archive_cursor *cursor,
     return false;
 }
 
-/* A restore to any time before the last watermark ends ahead of the object that has failed. */
-static void explain_log_failure(struct archive_replay *run, uint64_t watermark_ms)
-{
-    char time[ARCHIVE_TIME_SIZE];
-    struct archive_plan earlier;
-    const size_t size =
-        (size_t)snprintf(run->error, sizeof run->error, "%s", archive_error(run->archive));
-    if (size < sizeof run->error && watermark_ms > 0 &&
-        archive_plan(run->archive, watermark_ms - 1, &earlier) == Q_OK) {
-        (void)snprintf(run->error + size, sizeof run->error - size,
-                       "; a restore with --at %s does not need it",
-                       archive_time_text(earlier.at_ms, time));
-    }
-}
-
 static bool read_log(struct archive_replay *run, struct archive_cursor *cursor)
 {
     const uint64_t from_ms = (uint64_t)cluster_number(run->base_manifest, "cut_ms");
     const uint64_t to_ms = run->plan->at_ms;
-    for (uint64_t served_ms = 0, watermark_ms = 0;;) {
+    for (uint64_t served_ms = 0;;) {
         struct archive_item item;
-        if (archive_cursor_next(cursor, &item) != Q_OK) {
-            explain_log_failure(run, watermark_ms);
+        const int err = archive_cursor_next(cursor, &item);
+        if (err != Q_OK) {
+            (void)snprintf(run->error, sizeof run->error, "%s", archive_error(run->archive));
+            archive_replay_blame(run, FAILED_LOG, err);
             return false;
         }
-        watermark_ms = item.kind == ARCHIVE_WATERMARK ? item.time_ms : watermark_ms;
+        run->watermark_ms = item.kind == ARCHIVE_WATERMARK ? item.time_ms : run->watermark_ms;
         if (item.kind == ARCHIVE_ENTRY) {
             served_ms = item.entry.read_at_ms;
             if (!add_entry(run, &item.entry)) {
@@ -179,11 +173,25 @@ static bool read_log(struct archive_replay *run, struct archive_cursor *cursor)
     }
 }
 
+static bool replay_log(struct archive_replay *run)
+{
+    struct archive_cursor *cursor = archive_cursor_new(run->archive, run->plan);
+    run->bytes_read = 0;
+    progress_begin(&run->progress, run->client->errors, "log");
+    const bool is_read = read_log(run, cursor);
+    progress_end(&run->progress);
+    archive_cursor_free(cursor);
+    return is_read;
+}
+
 bool archive_replay_run(struct archive_replay *run, keyspace_id keyspace)
 {
     archive_replay_deinit(run);
-    if (!scratch_engine_open(&run->scratch, run->scratch_parent, run->error, sizeof run->error) ||
-        !load_base(run, keyspace)) {
+    run->error[0] = '\0';
+    run->failed_part = FAILED_OTHER;
+    run->keyspace = keyspace;
+    run->watermark_ms = 0;
+    if (!load_base(run, keyspace)) {
         return false;
     }
     struct engine *engine = run->scratch.engine;
@@ -191,15 +199,15 @@ bool archive_replay_run(struct archive_replay *run, keyspace_id keyspace)
                                                       .until_ms = run->until_ms,
                                                       .keyspace = keyspace,
                                                       .queue_size_max = QUEUE_SIZE_MAX});
-    struct archive_cursor *cursor = archive_cursor_new(run->archive, run->plan);
-    run->bytes_read = 0;
-    progress_begin(&run->progress, run->progress_out, "log");
-    const bool is_read = read_log(run, cursor);
-    progress_end(&run->progress);
-    archive_cursor_free(cursor);
     /* Writing out the cache finds a full disk before the cluster is changed. */
-    return is_read && check_replay(run, replay_finish(run->replay)) &&
+    return (run->archive == NULL || replay_log(run)) &&
+           check_replay(run, replay_finish(run->replay)) &&
            check_replay(run, scratch_engine_shrink(&run->scratch));
+}
+
+void archive_replay_blame(struct archive_replay *run, enum failed_part part, int err)
+{
+    run->failed_part = err != Q_EUNAVAILABLE ? part : FAILED_OTHER;
 }
 
 void archive_replay_deinit(struct archive_replay *run)

@@ -3,9 +3,11 @@
 #define Q_SERVER_RESTORE_AT_ARCHIVE_REPLAY_H
 
 #include "cli/backup/archive/archive.h"
+#include "cli/cluster_client.h"
 #include "cli/progress.h"
 #include "node/offline/replay.h"
 #include "server/restore_at/scratch_engine.h"
+#include "server/restore_at/scratch_space.h"
 
 #include <jansson.h>
 
@@ -14,30 +16,40 @@
 /* Clocks that were further off get a warning. */
 #define CLOCK_ERROR_MS_MAX 1000
 
+/* What could not be read. Another plan may get around the base or the log. */
+enum failed_part { FAILED_OTHER, FAILED_BASE, FAILED_LOG };
+
 struct archive_replay {
     /* In; all borrowed. */
-    struct archive *archive;
+    struct archive *archive; /* NULL for a base alone, which has no log and no plan. */
     const struct archive_plan *plan;
     const struct object_store *base;
     const json_t *base_manifest;
     const char *scratch_parent;
-    FILE *progress_out;
+    const struct cluster_client *client;
     uint64_t until_ms;
     /* Out. */
     struct scratch_engine scratch;
     struct replay *replay;
     bool was_clock_ahead; /* At the limit, so that earlier writes have later times. */
     char error[ARCHIVE_ERROR_SIZE];
+    enum failed_part failed_part;
+    keyspace_id keyspace;  /* Of the last run. */
+    uint64_t watermark_ms; /* The last one that was read. */
     /* Private. */
+    struct scratch_space space;
     struct progress progress;
     uint64_t bytes_read;
     uint64_t base_size;
     group_id loading;
+    bool has_engine_failed;
 };
 
 /* Replays one keyspace, or all with KEYSPACE_NONE, in place of an earlier result. After false,
  * `error` says why. */
 bool archive_replay_run(struct archive_replay *run, keyspace_id keyspace);
+/* Blames a part for the error of a read, unless the store did not answer. */
+void archive_replay_blame(struct archive_replay *run, enum failed_part part, int err);
 void archive_replay_deinit(struct archive_replay *run);
 
 #endif

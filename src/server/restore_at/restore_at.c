@@ -3,9 +3,11 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "cli/backup/archive/bases.h"
+#include "cli/backup/archive/restorable.h"
+#include "cli/backup/backup_folder.h"
 #include "cli/backup/shard_reader.h"
 #include "server/allocator.h"
-#include "server/restore_at/archive_replay.h"
+#include "server/restore_at/fallback.h"
 #include "server/restore_at/root_manifest.h"
 
 #define MEMORY_BUDGET ((uint64_t)256 * 1024 * 1024)
@@ -18,7 +20,7 @@ struct base {
 struct archive_restore {
     const struct restore_request *request;
     struct object_store *store;
-    struct archive_plan plan;
+    struct fallback fallback; /* Has the plan. */
     char time[ARCHIVE_TIME_SIZE];
     struct base base;
     struct base leaderless;    /* Opened when it is needed. */
@@ -27,22 +29,24 @@ struct archive_restore {
     struct restore_source source;
 };
 
-static bool open_base(struct archive_restore *restore, const char *folder, struct base *base)
-{
-    if (base->store == NULL) {
-        base->store = object_store_at(restore->store, folder);
-        if (archive_load_manifest(restore->run.archive, folder, &base->manifest) != Q_OK) {
-            (void)snprintf(restore->run.error, sizeof restore->run.error, "%s",
-                           archive_error(restore->run.archive));
-        }
-    }
-    return base->manifest != NULL;
-}
-
 static void close_base(struct base *base)
 {
     json_decref(base->manifest);
     object_store_close(base->store);
+    *base = (struct base){0};
+}
+
+static bool open_base(struct archive_restore *restore, const char *folder, struct base *base)
+{
+    struct archive_replay *run = &restore->run;
+    close_base(base);
+    base->store = object_store_at(restore->store, folder);
+    const int err = archive_load_manifest(run->archive, folder, &base->manifest);
+    if (err != Q_OK) {
+        (void)snprintf(run->error, sizeof run->error, "%s", archive_error(run->archive));
+        archive_replay_blame(run, FAILED_BASE, err);
+    }
+    return err == Q_OK;
 }
 
 /* ---- the replay ---- */
@@ -68,6 +72,7 @@ static bool replay_wanted(struct archive_restore *restore)
     if (!archive_replay_run(run, guess)) {
         return false;
     }
+    (void)json_object_clear(restore->source.manifest); /* Of a plan that has failed. */
     const int err = root_manifest_fill(replay_root(run->replay), &restore->request->client,
                                        restore->source.manifest);
     if (err != Q_OK) {
@@ -88,7 +93,7 @@ static void warn_of_clocks(const struct archive_restore *restore)
                          restore->time);
     }
     const uint64_t held_back_ms = replay_held_back_ms(restore->run.replay);
-    if (held_back_ms < restore->plan.at_ms - CLOCK_ERROR_MS_MAX) {
+    if (held_back_ms < restore->fallback.plan.at_ms - CLOCK_ERROR_MS_MAX) {
         char time[ARCHIVE_TIME_SIZE];
         cluster_complain(
             &restore->request->client,
@@ -109,46 +114,89 @@ static void add_replayed(struct archive_restore *restore, keyspace_id id, json_t
     }
 }
 
-static bool add_leaderless(struct archive_restore *restore, const json_t *keyspace, json_t *data)
+static bool is_restored(const struct archive_restore *restore, const json_t *keyspace)
 {
-    if (!open_base(restore, restore->plan.leaderless_base, &restore->leaderless)) {
-        return false;
-    }
+    return restore->keyspace == KEYSPACE_NONE ||
+           restore->keyspace == cluster_number(keyspace, "id");
+}
+
+static bool is_leaderless(const json_t *keyspace)
+{
+    return strcmp(json_string_value(json_object_get(keyspace, "engine")), "leaderless") == 0;
+}
+
+/* NULL if the keyspace is newer than the leaderless base. Borrowed. */
+static json_t *leaderless_data(const struct archive_restore *restore, const json_t *keyspace)
+{
     const json_t *stored =
         restore_find_keyspace(json_object_get(restore->leaderless.manifest, "keyspaces"), "id",
                               json_object_get(keyspace, "id"));
+    return json_object_get(stored, "data");
+}
+
+/* Opens the plan's leaderless base if a keyspace needs it, and verifies what is needed. */
+static bool open_leaderless(struct archive_restore *restore)
+{
+    struct archive_replay *run = &restore->run;
+    const json_t *keyspaces = json_object_get(restore->source.manifest, "keyspaces");
+    int err = Q_OK;
+    close_base(&restore->leaderless);
+    for (size_t i = 0; err == Q_OK && i < json_array_size(keyspaces); i++) {
+        const json_t *keyspace = json_array_get(keyspaces, i);
+        if (!is_restored(restore, keyspace) || !is_leaderless(keyspace)) {
+            continue;
+        }
+        if (restore->leaderless.store == NULL &&
+            !open_base(restore, restore->fallback.plan.leaderless_base, &restore->leaderless)) {
+            return false;
+        }
+        const json_t *data = leaderless_data(restore, keyspace);
+        for (size_t j = 0; err == Q_OK && j < json_array_size(data); j++) {
+            err = manifest_verify_entry(restore->leaderless.store, json_array_get(data, j),
+                                        run->error, sizeof run->error);
+        }
+    }
+    if (err != Q_OK) {
+        archive_replay_blame(run, FAILED_BASE, err);
+    }
+    return err == Q_OK;
+}
+
+static void add_leaderless(struct archive_restore *restore, const json_t *keyspace, json_t *data)
+{
+    json_t *stored = leaderless_data(restore, keyspace);
+    if (stored != NULL) {
+        (void)json_array_extend(data, stored);
+    }
+    if (restore->run.archive == NULL) {
+        return; /* A base alone has all keyspaces as of its own time. */
+    }
     const char *name = json_string_value(json_object_get(keyspace, "name"));
     char time[ARCHIVE_TIME_SIZE];
-    (void)archive_time_text(restore->plan.leaderless_ms, time);
-    if (stored != NULL) {
-        (void)json_array_extend(data, json_object_get(stored, "data"));
-    }
+    (void)archive_time_text(restore->fallback.plan.leaderless_ms, time);
     cluster_complain(
         &restore->request->client,
         "warning: keyspace %s is leaderless, so the archive has no log of it: %s its last base, of "
         "%s",
         name, stored != NULL ? "it comes from" : "it is empty, because it is newer than", time);
     (void)json_object_set_new(restore->source.report, "leaderless_at", json_string(time));
-    return true;
 }
 
-static bool add_shards(struct archive_restore *restore)
+static void add_shards(struct archive_restore *restore)
 {
     const json_t *keyspaces = json_object_get(restore->source.manifest, "keyspaces");
     for (size_t i = 0; i < json_array_size(keyspaces); i++) {
         const json_t *keyspace = json_array_get(keyspaces, i);
-        const keyspace_id id = (keyspace_id)cluster_number(keyspace, "id");
         json_t *data = json_object_get(keyspace, "data");
-        if (restore->keyspace != KEYSPACE_NONE && restore->keyspace != id) {
+        if (!is_restored(restore, keyspace)) {
             continue;
         }
-        if (strcmp(json_string_value(json_object_get(keyspace, "engine")), "leaderless") != 0) {
-            add_replayed(restore, id, data);
-        } else if (!add_leaderless(restore, keyspace, data)) {
-            return false;
+        if (is_leaderless(keyspace)) {
+            add_leaderless(restore, keyspace, data);
+        } else {
+            add_replayed(restore, (keyspace_id)cluster_number(keyspace, "id"), data);
         }
     }
-    return true;
 }
 
 static int scan_page(void *scan, struct bytes page)
@@ -165,7 +213,14 @@ static int read_shard(void *source_context,
 {
     const struct archive_restore *restore = source_context;
     if (json_object_get(data, "replayed") == NULL) {
-        return shard_read(restore->leaderless.store, data, visit, context, error, error_size);
+        const int err =
+            shard_read(restore->leaderless.store, data, visit, context, error, error_size);
+        if (err != Q_OK && error[0] != '\0' && restore->run.archive != NULL) {
+            (void)fallback_explain_expiry(restore->run.archive,
+                                          restore->fallback.plan.leaderless_base, error,
+                                          error_size); /* Otherwise the error stands. */
+        }
+        return err;
     }
     struct shard_scan scan = {.visit = visit, .context = context};
     const int err = replay_export(restore->run.replay, (group_id)cluster_number(data, "replayed"),
@@ -179,35 +234,94 @@ static int read_shard(void *source_context,
 
 /* ---- the command ---- */
 
-static bool prepare(struct archive_restore *restore, uint64_t at_ms)
+static bool wants_latest(const struct fallback *fallback)
+{
+    return fallback->options->at_ms == ARCHIVE_LATEST && !fallback->is_earlier;
+}
+
+static bool replay_plan(struct archive_restore *restore)
 {
     struct archive_replay *run = &restore->run;
+    const struct archive_plan *plan = &restore->fallback.plan;
+    /* Behind its last watermark, a span that has ended may hold entries of the next one's history.
+     */
+    const bool takes_all =
+        wants_latest(&restore->fallback) && !archive_span_has_ended(run->archive, plan);
+    run->plan = plan;
+    run->until_ms = takes_all ? REPLAY_ALL_TIMES : plan->at_ms;
+    return open_base(restore, plan->base, &restore->base) && replay_wanted(restore);
+}
+
+static void describe_source(struct archive_restore *restore, bool is_earlier)
+{
+    const struct archive_plan *plan = &restore->fallback.plan;
+    const bool is_latest = wants_latest(&restore->fallback);
+    json_t *report = restore->source.report;
+    (void)archive_time_text(plan->at_ms, restore->time);
+    (void)json_object_set_new(report, "at", json_string(restore->time));
+    (void)json_object_set_new(report, "exact", json_boolean(!is_latest));
+    (void)json_object_set_new(report, "earlier", json_boolean(is_earlier));
+    (void)json_object_set_new(report, "span", json_integer((json_int_t)plan->span));
+    (void)json_object_set_new(report, "base", json_string(plan->base));
+    restore->source.time_ms = plan->at_ms;
+    /* Two spans may hold different states of one time. */
+    const uint64_t cluster_id = replay_root(restore->run.replay)->map->cluster_id;
+    restore->source.id =
+        hash_bytes_seeded(bytes_of_text(restore->time), cluster_id + is_latest + 2 * plan->span);
+}
+
+static bool prepare_archive(struct archive_restore *restore)
+{
+    struct archive_replay *run = &restore->run;
+    struct fallback *fallback = &restore->fallback;
     run->archive = archive_open(restore->store, run->error);
     if (run->archive == NULL) {
         return false;
     }
-    if (archive_plan(run->archive, at_ms, &restore->plan) != Q_OK) {
-        (void)snprintf(run->error, sizeof run->error, "%s", archive_error(run->archive));
-        return false;
+    if (archive_end_warning(run->archive) != NULL) {
+        cluster_complain(run->client, "warning: %s", archive_end_warning(run->archive));
     }
-    (void)archive_time_text(restore->plan.at_ms, restore->time);
-    (void)json_object_set_new(restore->source.report, "at", json_string(restore->time));
-    (void)json_object_set_new(restore->source.report, "exact",
-                              json_boolean(at_ms != ARCHIVE_LATEST));
-    if (!open_base(restore, restore->plan.base, &restore->base) || !replay_wanted(restore)) {
-        return false;
+    bool has_plan = fallback_begin(fallback);
+    while (has_plan && !replay_plan(restore)) {
+        has_plan = fallback_next(fallback);
     }
-    warn_of_clocks(restore);
-    restore->source.id =
-        hash_bytes_seeded(bytes_of_text(restore->time),
-                          replay_root(run->replay)->map->cluster_id + (at_ms == ARCHIVE_LATEST));
-    return add_shards(restore);
+    const uint64_t leaderless_ms = fallback->plan.leaderless_ms;
+    while (has_plan && !open_leaderless(restore)) {
+        has_plan = fallback_next_leaderless(fallback);
+    }
+    if (has_plan) {
+        describe_source(restore,
+                        fallback->is_earlier || fallback->plan.leaderless_ms != leaderless_ms);
+        warn_of_clocks(restore);
+    }
+    return has_plan;
 }
 
-enum cli_exit restore_at(const struct restore_request *request,
-                         struct object_store *store,
-                         uint64_t at_ms,
-                         const char *scratch_parent)
+static bool prepare_base(struct archive_restore *restore)
+{
+    const struct restore_request *request = restore->request;
+    struct archive_replay *run = &restore->run;
+    struct base *base = &restore->base;
+    base->store =
+        backup_folder_open(request->directory, &request->storage, run->error, sizeof run->error);
+    if (base->store != NULL) {
+        base->manifest =
+            manifest_load(base->store, &restore->source.id, run->error, sizeof run->error);
+    }
+    if (base->manifest == NULL) {
+        return false;
+    }
+    restore->leaderless = (struct base){.store = object_store_at(base->store, ""),
+                                        .manifest = json_incref(base->manifest)};
+    restore->source.time_ms = restore_backup_time_ms(base->manifest);
+    run->until_ms = REPLAY_ALL_TIMES;
+    return replay_wanted(restore);
+}
+
+/* `store` is NULL for a base alone. */
+static enum cli_exit restore_replayed(const struct restore_request *request,
+                                      struct object_store *store,
+                                      const struct restore_at_options *options)
 {
     if (!restore_target_is_usable(request)) {
         return CLI_ERROR;
@@ -215,10 +329,8 @@ enum cli_exit restore_at(const struct restore_request *request,
     struct archive_restore restore = {
         .request = request,
         .store = store,
-        .run = {.plan = &restore.plan,
-                .scratch_parent = scratch_parent,
-                .progress_out = request->client.errors,
-                .until_ms = at_ms == ARCHIVE_LATEST ? REPLAY_ALL_TIMES : at_ms},
+        .fallback = {.client = &request->client, .options = options, .run = &restore.run},
+        .run = {.scratch_parent = options->scratch_parent, .client = &request->client},
         .source = {.manifest = json_object(),
                    .report = json_object(),
                    .read = read_shard,
@@ -226,7 +338,8 @@ enum cli_exit restore_at(const struct restore_request *request,
     allocator_configure(MEMORY_BUDGET);
     allocator_set_short(true);
     enum cli_exit code = CLI_ERROR;
-    if (prepare(&restore, at_ms)) {
+    if (store != NULL ? prepare_archive(&restore) : prepare_base(&restore)) {
+        add_shards(&restore);
         code = restore_from(request, &restore.source);
     } else {
         cluster_complain(&request->client, "%s. Nothing was changed", restore.run.error);
@@ -238,4 +351,17 @@ enum cli_exit restore_at(const struct restore_request *request,
     json_decref(restore.source.manifest);
     json_decref(restore.source.report);
     return code;
+}
+
+enum cli_exit restore_at(const struct restore_request *request,
+                         struct object_store *store,
+                         const struct restore_at_options *options)
+{
+    return restore_replayed(request, store, options);
+}
+
+enum cli_exit restore_base(const struct restore_request *request,
+                           const struct restore_at_options *options)
+{
+    return restore_replayed(request, NULL, options);
 }

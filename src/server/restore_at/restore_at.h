@@ -5,10 +5,19 @@
 
 #include "cli/backup/restore.h"
 
-/* `store` holds an archive. `at_ms` may be ARCHIVE_LATEST. */
+struct restore_at_options {
+    uint64_t at_ms;      /* May be ARCHIVE_LATEST. */
+    uint64_t span;       /* May be ARCHIVE_ANY_SPAN. */
+    bool allows_earlier; /* If that time cannot be restored, the nearest earlier one is. */
+    const char *scratch_parent;
+};
+
+/* `store` holds an archive. */
 enum cli_exit restore_at(const struct restore_request *request,
                          struct object_store *store,
-                         uint64_t at_ms,
-                         const char *scratch_parent);
+                         const struct restore_at_options *options);
+/* request->directory is the folder of a full base. Nothing else of its archive is needed. */
+enum cli_exit restore_base(const struct restore_request *request,
+                           const struct restore_at_options *options);
 
 #endif

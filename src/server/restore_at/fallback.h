@@ -1,0 +1,36 @@
+/* Decides what a restore does when the time that was asked for is not in the archive, or needs an
+ * object that is damaged or missing.
+ *
+ * An older base gives the same state, so it is used with a warning. An earlier state needs consent.
+ * Without that, the error names the nearest times that were read and found sound. */
+#ifndef Q_SERVER_RESTORE_AT_FALLBACK_H
+#define Q_SERVER_RESTORE_AT_FALLBACK_H
+
+#include "server/restore_at/archive_replay.h"
+#include "server/restore_at/restore_at.h"
+
+struct fallback {
+    /* In; all borrowed. */
+    const struct cluster_client *client;
+    const struct restore_at_options *options;
+    struct archive_replay *run; /* Has the archive, the failure, and the error after false. */
+    /* Out. */
+    struct archive_plan plan;
+    bool is_earlier; /* The plan's time is not the one that was asked for. */
+};
+
+/* Makes the first plan. */
+bool fallback_begin(struct fallback *fallback);
+/* After the plan's replay has failed, replaces the plan. False if no other is to be tried. */
+bool fallback_next(struct fallback *fallback);
+/* After the plan's leaderless base has failed, replaces it with the one before. That needs consent,
+ * because no log leads on from it. */
+bool fallback_next_leaderless(struct fallback *fallback);
+/* If retention has deleted the base in `folder` since the archive was opened, writes that to
+ * `error` and returns true. */
+bool fallback_explain_expiry(const struct archive *archive,
+                             const char *folder,
+                             char *error,
+                             size_t error_size);
+
+#endif

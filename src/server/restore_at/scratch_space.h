@@ -1,0 +1,33 @@
+/* Estimates, announces and checks the disk space of a replay (docs/reference/archive.md). */
+#ifndef Q_SERVER_RESTORE_AT_SCRATCH_SPACE_H
+#define Q_SERVER_RESTORE_AT_SCRATCH_SPACE_H
+
+#include "cli/cluster_client.h"
+
+/* A zeroed one has announced nothing. */
+struct scratch_space {
+    uint64_t announced_size;
+};
+
+/* Stored bytes that a replay will read. */
+struct replay_input {
+    uint64_t base_size;
+    uint64_t log_size;
+};
+
+/* Says what the replay needs in `directory`, unless as much was announced before. False if not even
+ * the base fits; `error` then says so. */
+bool scratch_space_announce(struct scratch_space *space,
+                            const struct cluster_client *client,
+                            const char *directory,
+                            struct replay_input input,
+                            char *error,
+                            size_t error_size);
+/* Announces more if table files of that size are about to outgrow the estimate. A short command can
+ * write much, so the size of the log is no strict limit. */
+void scratch_space_follow(struct scratch_space *space,
+                          const struct cluster_client *client,
+                          const char *directory,
+                          uint64_t files_size);
+
+#endif
