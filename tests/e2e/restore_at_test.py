@@ -122,6 +122,9 @@ def small_archive(cluster):
     with Archive(cluster) as archive:
         client.ok("SET", "log", random.randbytes(2 << 20))
         archive.catch_up()
+        # Only a later commit shows that a deleted segment has existed.
+        client.ok("SETRANGE", "log", 0, "x")
+        archive.catch_up()
     return archive
 
 
