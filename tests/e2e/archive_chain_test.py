@@ -235,10 +235,18 @@ def requests():
 
     with Serve(1, ONE_SHARD) as cluster, MockS3() as s3:
         cluster.start_all()
-        with Archiver(url_of(cluster) | s3.env, destination=s3.url("archive")):
+        with Archiver(url_of(cluster) | s3.env, destination=s3.url("archive")) as archiver:
             busy = puts_a_second(20, lambda: write(cluster, "key"))
             puts_a_second(80, lambda: None)
             idle = puts_a_second(60, lambda: None) * 86400
+            write(cluster, "after the pause")
+            written = time.time()
+
+            def stored_at():
+                return [one[-1] for key, one in list(s3.objects.items())
+                        if key.endswith(".segment") and b"after the pause" in one.body]
+            archiver.wait(stored_at, "the write is stored")
+        note(f"a write after the pause was stored within {stored_at()[0] - written:.2f} s")
         note(f"{busy:.2f} PUTs a second when busy, and {idle:.0f} a day when idle")
         expect(0 < busy < 1.2 and 0 < idle < 10000, (busy, idle))
 

@@ -147,6 +147,11 @@ bool archiver_commit(struct archiver *archiver)
     if (!archiver_store(archiver, archive_writer_commit)) {
         return false;
     }
+    if (catalog->format == 2 && archiver->writer.wants_catalog && !archiver->lacks_catalog) {
+        cluster_complain(archiver->client, "warning: %s; trying again after the next commit",
+                         archive_error(archiver->writer.archive));
+    }
+    archiver->lacks_catalog = archiver->writer.wants_catalog;
     /* Until the upgrade is finalized, the previous release may have to continue the archive. */
     const bool may_upgrade =
         catalog->format == 1 && archiver->map->cluster_version >= CLUSTER_VERSION_5;

@@ -39,6 +39,7 @@ struct archiver {
     bool has_new_map;  /* Its members may not be known to the locator. */
     bool is_stalled;
     bool has_warned_of_clock;
+    bool lacks_catalog; /* The last commit could not store its numbered catalog. */
     bool has_announced_range;
 
     struct log_tracker *tracker; /* Owned; NULL = a new one is to be started. */

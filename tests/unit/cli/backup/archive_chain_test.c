@@ -278,6 +278,25 @@ TEST(a_writer_that_was_overtaken_commits_nothing)
     end(&scene);
 }
 
+TEST(a_late_catalog_of_format_1_undoes_no_commit_and_is_replaced)
+{
+    struct scene scene;
+    struct buf root = {0};
+    begin(&scene);
+    struct archive old = {.store = scene.store};
+    catalog_copy(&old.catalog, &scene.writer.archive->catalog);
+    old.catalog.format = 1;
+    commit_entries(&scene, 3, 4);
+    EXPECT(archive_put_catalog(&old, 0) == Q_OK && read_entries(&scene) == 4);
+    scene.writer.wants_catalog = true;
+    commit_entries(&scene, 5, 5);
+    EXPECT(object_store_get(scene.store, ARCHIVE_CATALOG, ENVELOPE_SIZE_MAX, &root) == Q_OK);
+    EXPECT(root.data[4] == 2 && read_entries(&scene) == 5 && !scene.is_end_unproven);
+    buf_deinit(&root);
+    catalog_deinit(&old.catalog);
+    end(&scene);
+}
+
 TEST(a_commit_whose_answer_was_lost_counts_once)
 {
     char name[ARCHIVE_NAME_SIZE];
@@ -406,6 +425,7 @@ TEST_MAIN(CASE(links_carry_every_change_of_the_catalog),
           CASE(any_flipped_bit_of_an_envelope_in_format_2_is_damage),
           CASE(what_was_committed_is_read_after_any_kills_and_lost_catalogs),
           CASE(a_writer_that_was_overtaken_commits_nothing),
+          CASE(a_late_catalog_of_format_1_undoes_no_commit_and_is_replaced),
           CASE(a_commit_whose_answer_was_lost_counts_once),
           CASE(a_segment_of_another_copy_of_the_archive_is_refused),
           CASE(a_damaged_last_commit_is_named_and_then_continued_from_the_one_before),
