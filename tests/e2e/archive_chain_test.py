@@ -37,14 +37,18 @@ def errors_of(archiver, *words):
     return errors
 
 
+def with_clock_of(cluster):
+    return url_of(cluster) | {"LD_PRELOAD": str(library),
+                              "ASAN_OPTIONS": "verify_asan_link_order=0",
+                              "WALL_CLOCK_FILE": str(cluster.clock_file(1))}
+
+
 def step_back(cluster, format_number):
     """All clocks are an hour ahead for a moment. A later flush is undone with the listed words."""
     def last_ms():
         return archiver.listing()["ranges"][-1]["to_ms"]
 
-    clock = {"LD_PRELOAD": str(library), "WALL_CLOCK_FILE": str(cluster.clock_file(1)),
-             "ASAN_OPTIONS": "verify_asan_link_order=0"}
-    with Archiver(url_of(cluster) | clock) as archiver:
+    with Archiver(with_clock_of(cluster)) as archiver:
         write(cluster, "early")
         cluster.shift(cluster.all_nodes(), 3600000)
         archiver.wait(lambda: last_ms() > now_ms() + 3000000, "the archive is ahead")
@@ -64,6 +68,8 @@ def step_back(cluster, format_number):
     contains(text, "began: the cluster's clock went back")
     ((at, span),) = re.findall(r"undo it with --at (\S+) --span (\d+)", text)
     contains(archiver.restore(at, "--verify-only", code=1), f"--span {span}")
+    before_base = found["ranges"][-1]["from_ms"] - 1
+    contains(archiver.restore(before_base, "--verify-only", code=1), "clock went back")
     equal(keys_at(archiver, cluster, at, "--span", span), {"early", "late"})
     equal(keys_at(archiver, cluster, at, "--span", found["ranges"][0]["span"]), {"early"})
     archiver.backup("--verify")
@@ -82,6 +88,29 @@ def time_goes_back_in_format_1():
         cluster.program = released.program("0.4.0")
         cluster.start_all()
         step_back(cluster, 1)
+
+
+@case("a step back is noticed although the clock has made it up when the archiver returns",
+      long_only=True)
+def unseen_step():
+    with Skewed([0, 0, 0], shards=1) as cluster:
+        cluster.start_all()
+        with Archiver(with_clock_of(cluster)) as archiver:
+            cluster.shift(cluster.all_nodes(), 3600000)
+            archiver.wait(lambda: archiver.listing()["ranges"][0]["to_ms"] > now_ms() + 3000000,
+                          "the archive is ahead")
+            write(cluster, "ahead")
+            archiver.stop()
+        cluster.shift(cluster.all_nodes(), 0)
+        with Resp(cluster.resp(1), LIMIT_S) as client:
+            wait_until(lambda: client.command("SET", "clock", 1, "PX", 60000) == "OK" and
+                       client.command("PEXPIRETIME", "clock") < now_ms() + 600000,
+                       LIMIT_S, "the shard follows the clocks")
+        corrected_ms = now_ms()
+        cluster.shift(cluster.all_nodes(), 7200000)
+        with archiver:
+            archiver.wait_for_message("clock went back")
+        contains(archiver.restore(corrected_ms, "--verify-only", code=1), "--span")
 
 
 @case("an archive without its catalogs is restored and rebuilt, and its end is called unproven")

@@ -186,6 +186,22 @@ static int refuse_overlap(struct archive *archive, uint64_t at_ms)
     return Q_EINVAL;
 }
 
+static int refuse_repeated(struct archive *archive,
+                           const struct catalog_span *span,
+                           uint64_t at_ms,
+                           uint64_t after_ms)
+{
+    char at[ARCHIVE_TIME_SIZE];
+    char after[ARCHIVE_TIME_SIZE];
+    (void)snprintf(
+        archive->error, sizeof archive->error,
+        "the cluster's clock went back, and may have shown %s again before the next span "
+        "began%s%s. --span %" PRIu64 " restores the state from before it went back",
+        archive_time_text(at_ms, at), after_ms != 0 ? " at " : "",
+        after_ms != 0 ? archive_time_text(after_ms, after) : "", span->number);
+    return Q_EINVAL;
+}
+
 int archive_plan_query(struct archive *archive,
                        const struct archive_query *query,
                        struct archive_plan *out_plan)
@@ -217,6 +233,10 @@ int archive_plan_query(struct archive *archive,
         } else {
             found = span;
         }
+    }
+    if (found != NULL && query->span == ARCHIVE_ANY_SPAN &&
+        query->at_ms >= catalog_repeated_from(catalog, found)) {
+        return refuse_repeated(archive, found, query->at_ms, after_ms);
     }
     if (found != NULL) {
         return plan_in_span(archive, found, query, out_plan);

@@ -61,7 +61,8 @@ struct archive_query {
 };
 
 /* Q_ENOTFOUND: the time cannot be restored, and the error names the nearest ones that can; or there
- * is no such span or older base. Q_EINVAL: several spans contain the time; the error lists them. */
+ * is no such span or older base. Q_EINVAL: the clock showed the time more than once, and the error
+ * lists the spans to choose from. */
 int archive_plan_query(struct archive *archive,
                        const struct archive_query *query,
                        struct archive_plan *out_plan);

@@ -1,15 +1,19 @@
 /* Stores what the log tracker delivers, and finds the flushes and drops in it. */
+#include "base/err.h"
 #include "base/os/clock.h"
 #include "cli/backup/archive/archiver_private.h"
 #include "cli/backup/archive/recall.h"
 #include "cli/backup/archive/schedule.h"
 #include "db/archive/entry_summary.h"
+#include "db/request.h"
 
 #include <inttypes.h>
 
 #define CLOCK_WARNING_MS 5000
 /* The nodes' cluster times differ by less, and a shard ignores a smaller step too. */
 #define STEP_BACK_MS 1000
+/* A command may be committed so long after it got its time. */
+#define IN_FLIGHT_MS 5000
 
 /* A numbered catalog follows a change within about this time. */
 #define CATALOG_MS 60000
@@ -48,6 +52,28 @@ static void note_command(struct archiver *archiver,
     }
 }
 
+/* The clock may have gone back and caught up again while the archiver was stopped. */
+static void note_time(struct archiver *archiver,
+                      const struct log_batch *batch,
+                      const struct raft_entry *entry)
+{
+    const uint64_t stamp_ms = entry->hlc >> HLC_COUNTER_BITS;
+    const uint64_t time_ms = stamp_ms > batch->offset_ms ? stamp_ms - batch->offset_ms : stamp_ms;
+    if (archiver->earliest_entry_ms == 0 || time_ms < archiver->earliest_entry_ms) {
+        archiver->earliest_entry_ms = time_ms;
+    }
+    /* The batch's offset may have been raised after the entry, so only the stamp is a sure limit.
+     */
+    struct request request;
+    const bool rewinds = request_peek_op(entry->payload) == OP_CLOCK &&
+                         request_decode(entry->payload, &request, archiver->arguments) == Q_OK &&
+                         request.a > 0;
+    const uint64_t latest_ms = rewinds ? (uint64_t)request.a : stamp_ms;
+    if (archiver->rewound_ms == 0 && latest_ms + IN_FLIGHT_MS < archiver->resumed_ms) {
+        archiver->rewound_ms = latest_ms;
+    }
+}
+
 static void on_entries(void *context, const struct log_batch *batch)
 {
     struct archiver *archiver = context;
@@ -66,6 +92,7 @@ static void on_entries(void *context, const struct log_batch *batch)
                                                          .read_at_ms = batch->read_at_ms});
         if (entry.kind == RAFT_ENTRY_COMMAND && batch->group != CLUSTER_GROUP_ROOT) {
             note_command(archiver, batch, &entry);
+            note_time(archiver, batch, &entry);
         }
         (void)archiver_store(archiver, archive_writer_spill); /* A failure ends the loop. */
     }
@@ -103,6 +130,9 @@ void archiver_start_tracker(struct archiver *archiver)
         archiver->has_failed = true;
         return;
     }
+    archiver->resumed_ms = catalog_last_span(catalog)->complete_ms;
+    archiver->rewound_ms = 0;
+    archiver->earliest_entry_ms = 0;
     if (buf_size(&catalog->positions) > 0) {
         archive_recall(archiver->writer.archive, archiver->tracker);
     }
@@ -185,14 +215,24 @@ void archiver_record_gap(struct archiver *archiver, const char *reason)
 
 bool archiver_check_time(struct archiver *archiver)
 {
-    const uint64_t now_ms = log_tracker_complete_ms(archiver->tracker);
+    const uint64_t now_ms = archiver->rewound_ms != 0 ? archiver->rewound_ms
+                                                      : log_tracker_complete_ms(archiver->tracker);
     const uint64_t archived_ms = catalog_last_span(archiver->catalog)->complete_ms;
     if (now_ms == 0 || now_ms + STEP_BACK_MS >= archived_ms) {
+        archiver->earliest_entry_ms =
+            log_tracker_has_more(archiver->tracker) ? archiver->earliest_entry_ms : 0;
         return false;
     }
+    /* The step was after the last round that advanced, and before the first command that shows it.
+     */
+    const uint64_t unseen_ms = clock_monotonic_ms() - archiver->advanced_at_ms;
+    uint64_t to_ms = now_ms > unseen_ms ? now_ms - unseen_ms : 0;
+    if (archiver->earliest_entry_ms != 0 && archiver->earliest_entry_ms < to_ms) {
+        to_ms = archiver->earliest_entry_ms;
+    }
     char reason[CATALOG_REASON_SIZE];
-    (void)snprintf(reason, sizeof reason, "the cluster's clock went back by %" PRIu64 " s",
-                   (archived_ms - now_ms + 500) / 1000);
+    catalog_step_back_reason(archived_ms - now_ms, to_ms > STEP_BACK_MS ? to_ms - STEP_BACK_MS : 0,
+                             reason);
     archiver_record_gap(archiver, reason);
     return true;
 }

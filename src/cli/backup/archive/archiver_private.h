@@ -45,8 +45,12 @@ struct archiver {
     struct log_tracker *tracker; /* Owned; NULL = a new one is to be started. */
     struct cluster_map *map;     /* Owned: the tracker's, before its latest change. */
     uint64_t last_read_ms;       /* Cluster time at which the last entries were served. */
-    struct bytes *arguments;     /* Owned: scratch for decoding an entry. */
-    struct buf flushes;          /* Encoded events, which get their names at the next commit. */
+    /* The earliest time of a command since the logs were last read to their ends; 0 = none. */
+    uint64_t earliest_entry_ms;
+    uint64_t resumed_ms;     /* The watermark from which the tracker resumed. */
+    uint64_t rewound_ms;     /* The time of a later command that lies before it; or 0. */
+    struct bytes *arguments; /* Owned: scratch for decoding an entry. */
+    struct buf flushes;      /* Encoded events, which get their names at the next commit. */
     struct event_names names;
 
     struct archive_job *job; /* Owned; NULL = none runs. */
@@ -92,7 +96,7 @@ void archiver_start_tracker(struct archiver *archiver);
 /* Commits all that the tracker has delivered. False as above. */
 bool archiver_commit(struct archiver *archiver);
 void archiver_record_gap(struct archiver *archiver, const char *reason);
-/* Ends the span if the cluster's time is now before its last watermark. True if it did. */
+/* Ends the span if the cluster's time has gone back behind its last watermark. True if it did. */
 bool archiver_check_time(struct archiver *archiver);
 
 /* archiver_jobs.c */

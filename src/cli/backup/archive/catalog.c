@@ -3,10 +3,13 @@
 #include "base/check.h"
 #include "base/os/heap.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 
 /* The first segment of a void, and the one behind its last. */
 #define VOID_SIZE 16
+/* In the reason for a span's end, this precedes the time to which the clock went back. */
+#define STEP_BACK_TO " s, to Unix time "
 
 static void add_span(struct catalog *catalog, const struct catalog_span *span)
 {
@@ -43,6 +46,15 @@ void catalog_deinit(struct catalog *catalog)
 }
 
 /* ---- encoding ---- */
+
+uint64_t catalog_leading_number(const char *text)
+{
+    const char *digits = text + strspn(text, "0");
+    int64_t number = 0;
+    return bytes_to_int64(bytes_of(digits, strspn(digits, "0123456789")), &number)
+               ? (uint64_t)number
+               : 0;
+}
 
 void catalog_position_write(struct buf *out, const struct catalog_position *position)
 {
@@ -228,6 +240,29 @@ struct catalog_span *catalog_last_span(const struct catalog *catalog)
     return &catalog->spans[catalog->span_count - 1];
 }
 
+void catalog_step_back_reason(uint64_t by_ms, uint64_t to_ms, char out[CATALOG_REASON_SIZE])
+{
+    (void)snprintf(out, CATALOG_REASON_SIZE,
+                   "the cluster's clock went back by %" PRIu64 STEP_BACK_TO "%" PRIu64 " or later",
+                   (by_ms + 500) / 1000, to_ms / 1000);
+}
+
+static uint64_t step_back_target_ms(const char *reason)
+{
+    const char *found = strstr(reason, STEP_BACK_TO);
+    return found != NULL ? catalog_leading_number(found + strlen(STEP_BACK_TO)) * 1000 : UINT64_MAX;
+}
+
+uint64_t catalog_repeated_from(const struct catalog *catalog, const struct catalog_span *span)
+{
+    uint64_t from_ms = UINT64_MAX;
+    for (const struct catalog_span *later = span; later <= catalog_last_span(catalog); later++) {
+        const uint64_t target_ms = step_back_target_ms(later->reason);
+        from_ms = target_ms < from_ms ? target_ms : from_ms;
+    }
+    return from_ms <= span->complete_ms ? from_ms : UINT64_MAX;
+}
+
 void catalog_end_span(struct catalog *catalog, const char *reason)
 {
     struct catalog_span *last = catalog_last_span(catalog);
@@ -236,6 +271,10 @@ void catalog_end_span(struct catalog *catalog, const char *reason)
     (void)snprintf(last->reason, sizeof last->reason, "%s", reason);
     if (catalog_base_at(catalog, last, UINT64_MAX, false) == NULL) {
         catalog->span_count--;
+        if (catalog->span_count > 0 &&
+            step_back_target_ms(reason) < step_back_target_ms(last[-1].reason)) {
+            memcpy(last[-1].reason, last->reason, sizeof last->reason);
+        }
     }
     add_span(catalog, &next);
     catalog_event_write(&catalog->events, &(struct catalog_event){.kind = CATALOG_FLUSH,

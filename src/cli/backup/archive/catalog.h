@@ -85,6 +85,8 @@ bool catalog_read(struct bytes in, struct catalog *out_catalog);
 /* The caller deinits the copy. */
 void catalog_copy(struct catalog *to, const struct catalog *from);
 
+/* The decimal number with which `text` begins; 0 if there is none, or if it is too large. */
+uint64_t catalog_leading_number(const char *text);
 void catalog_position_write(struct buf *out, const struct catalog_position *position);
 void catalog_position_read(struct reader *r, struct catalog_position *out_position);
 
@@ -99,6 +101,12 @@ struct catalog_span *catalog_last_span(const struct catalog *catalog);
 const struct catalog_span *catalog_find_span(const struct catalog *catalog, uint64_t number);
 /* Records a gap, and begins a new span. A span without a base is forgotten. */
 void catalog_end_span(struct catalog *catalog, const char *reason);
+/* Writes the reason for a span's end when the cluster's clock has gone back, to `to_ms` or later.
+ * That text is where both formats store the time. */
+void catalog_step_back_reason(uint64_t by_ms, uint64_t to_ms, char out[CATALOG_REASON_SIZE]);
+/* The first time of the span that the cluster's clock may have shown again later; UINT64_MAX =
+ * none. A later span need not contain it, because that begins only with its base. */
+uint64_t catalog_repeated_from(const struct catalog *catalog, const struct catalog_span *span);
 void catalog_add_base(struct catalog *catalog, const struct catalog_base *base);
 
 /* False if no time of the span can be restored. */

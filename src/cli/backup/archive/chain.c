@@ -4,7 +4,6 @@
 #include "cli/backup/archive/link.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 
 /* An archiver may delete an object between the listing that names it and its reading. */
 #define LOAD_ATTEMPTS 3
@@ -31,7 +30,7 @@ static bool note_name(void *context, const struct object_entry *entry)
     struct listed *listed = context;
     char name[ARCHIVE_NAME_SIZE];
     const char *slash = entry->is_folder ? strchr(entry->name, '/') : strrchr(entry->name, '/');
-    const uint64_t number = slash != NULL ? strtoull(slash + 1, NULL, 10) : 0;
+    const uint64_t number = slash != NULL ? catalog_leading_number(slash + 1) : 0;
     if (number > UINT64_MAX / (2 * ARCHIVE_PACK_SEGMENTS)) {
         return true;
     }

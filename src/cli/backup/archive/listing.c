@@ -68,6 +68,11 @@ static void add_ranges(const struct catalog *catalog, json_t *ranges, json_t *ga
         (void)json_object_set_new(listed, "span",
                                   json_integer((json_int_t)catalog->spans[i].number));
         (void)json_object_set_new(listed, "began", json_string(began));
+        const uint64_t repeated_ms = catalog_repeated_from(catalog, &catalog->spans[i]);
+        set_time(listed, "repeated_from",
+                 repeated_ms == UINT64_MAX     ? 0
+                 : repeated_ms > range.from_ms ? repeated_ms
+                                               : range.from_ms);
         began = catalog->spans[i].reason;
         if (i + 1 < catalog->span_count) {
             gap = add_interval(gaps, range.to_ms, 0);
@@ -157,12 +162,15 @@ static const json_t *range_before(const json_t *ranges, const struct listed_even
     return NULL;
 }
 
-static bool is_in_several(const json_t *ranges, uint64_t time_ms)
+static bool needs_span(const json_t *ranges, uint64_t time_ms)
 {
     size_t count = 0;
     for (size_t i = 0; i < json_array_size(ranges); i++) {
         const json_t *range = json_array_get(ranges, i);
-        count += number_of(range, "from_ms") <= time_ms && time_ms <= number_of(range, "to_ms");
+        const uint64_t repeated_ms = number_of(range, "repeated_from_ms");
+        if (number_of(range, "from_ms") <= time_ms && time_ms <= number_of(range, "to_ms")) {
+            count += repeated_ms != 0 && time_ms >= repeated_ms ? 2 : 1;
+        }
     }
     return count > 1;
 }
@@ -183,7 +191,7 @@ static void add_events(struct event_list *list, const json_t *ranges, json_t *ev
         json_t *json = json_pack(
             "{ss ss sI sb}", "kind", item.event.kind == CATALOG_FLUSH ? "flush" : "drop",
             "keyspace", name_of(&list->items[i], count - i), "span",
-            (json_int_t)number_of(range, "span"), "needs_span", is_in_several(ranges, before_ms));
+            (json_int_t)number_of(range, "span"), "needs_span", needs_span(ranges, before_ms));
         set_time(json, "time", item.event.time_ms);
         set_time(json, "before", before_ms);
         (void)json_array_append_new(events, json);

@@ -398,6 +398,26 @@ TEST(a_time_in_two_spans_needs_a_span_and_a_plan_may_use_an_older_base)
     catalog_deinit(catalog);
 }
 
+TEST(a_time_between_a_step_back_and_the_next_base_needs_a_span)
+{
+    struct archive archive = {0};
+    struct archive_plan plan;
+    struct catalog *catalog = &archive.catalog;
+    char reason[CATALOG_REASON_SIZE];
+    catalog_init(catalog, 1, CLUSTER);
+    add_base(catalog, 1000);
+    catalog_last_span(catalog)->complete_ms = 90000;
+    for (uint64_t to_ms = 7000; to_ms >= 5000; to_ms -= 2000) { /* The second span has no base. */
+        catalog_step_back_reason(90000 - to_ms, to_ms, reason);
+        catalog_end_span(catalog, reason);
+        EXPECT(archive_plan(&archive, to_ms - 1, &plan) == Q_OK);
+        EXPECT(archive_plan(&archive, to_ms, &plan) == Q_EINVAL);
+        EXPECT(strstr(archive.error, "--span 0") != NULL);
+    }
+    EXPECT(archive_plan_query(&archive, &(struct archive_query){.at_ms = 6000}, &plan) == Q_OK);
+    catalog_deinit(catalog);
+}
+
 TEST(a_flush_has_the_name_of_its_time)
 {
     struct cluster_map *before = heap_alloc(sizeof *before);
@@ -431,4 +451,5 @@ TEST_MAIN(CASE(links_carry_every_change_of_the_catalog),
           CASE(a_damaged_last_commit_is_named_and_then_continued_from_the_one_before),
           CASE(the_last_commit_is_found_in_a_pack_and_outlives_deletion),
           CASE(a_time_in_two_spans_needs_a_span_and_a_plan_may_use_an_older_base),
+          CASE(a_time_between_a_step_back_and_the_next_base_needs_a_span),
           CASE(a_flush_has_the_name_of_its_time))
