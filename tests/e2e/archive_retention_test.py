@@ -64,8 +64,8 @@ def run_once(archiver, cluster, *flags):
 def flip_bit(path):
     contents = bytearray(path.read_bytes())
     contents[len(contents) // 2] ^= 1
-    path.unlink()
-    path.write_bytes(contents)
+    path.with_name(".damaged").write_bytes(contents)
+    path.with_name(".damaged").replace(path)
 
 
 @case("neither a jump of the clocks nor a restart deletes history, but a confirmation does")
@@ -84,6 +84,8 @@ def accidents():
         contains(run_once(archiver, cluster), "the retention is 30 days")
         contains(run_once(archiver, cluster, "--retain-s", 1),
                  "changes from 30 days to 1 second in about 1 day")
+        listing = archiver.listing()
+        equal((listing["retain_s"], listing["pending_retain_s"]), (30 * DAY_MS // 1000, 1))
         flip_bit(max(archiver.destination.glob("retention/*")))
         log = run_once(archiver, cluster)
         expect(".retention is damaged" in log and "to 30 days" in log, log)
@@ -129,6 +131,27 @@ def full():
         contains(run_once(archiver, cluster, "--retain-s", 1), "the destination is full")
         equal(bases(archiver), before[1:])
         archiver.backup("--verify")
+
+
+@case("a base that does not fit deletes only the oldest expired one", long_only=True)
+def no_room_for_base():
+    def refuse_rows(request):
+        if request.operation == "put" and request.key.endswith(".rows") and any(
+                "bases/00000001/" in key for key in list(s3.objects)):
+            return error(403, "QuotaExceeded")
+
+    with Serve(1, ONE_SHARD) as cluster, MockS3() as s3:
+        cluster.start_all()
+        with Archiver(url_of(cluster) | s3.env, "--base-interval-s", 1,
+                      destination=s3.url("archive")) as archiver:
+            add_bases(archiver, cluster, 4)
+            archiver.stop()
+        before = bases(archiver)
+        s3.fault_for = refuse_rows
+        archiver.flags += ("--retain-s", 1)
+        with archiver:
+            archiver.wait(lambda: bases(archiver)[-1] != before[-1] or write(cluster), "a base")
+        equal(bases(archiver)[:len(before) - 1], before[1:])
 
 
 @case("a flipped bit in the newest base or its log brings a new base, at a start or later")
@@ -202,6 +225,7 @@ def health():
         equal(path.read_text(), "notes")
         path.unlink()
         with archiver:
+            archiver.wait(lambda: check()[0] == 0, "the check passes")
             for breaks, mends in (
                     (lambda: setattr(s3, "fault_for", refuse_segments) or write(cluster),
                      lambda: setattr(s3, "fault_for", lambda request: None)),

@@ -310,6 +310,8 @@ bool backup_take(const struct backup_request *request, struct backup_result *out
     }
     if (is_complete && out_result != NULL) {
         summarize(&backup, target.path, out_result);
+    } else if (out_result != NULL) {
+        out_result->lacked_room = target.store != NULL && object_store_was_full(target.store);
     }
     forget_shards(&backup);
     backup_target_close(&target, is_complete);

@@ -43,6 +43,7 @@ struct backup_result {
     uint64_t reused;
     uint64_t stored; /* Bytes of the data files that the old backup does not have. */
     uint64_t ms;
+    bool lacked_room; /* The only field that a failure sets. */
 };
 
 /* Takes a backup and prints only errors. `out_result` may be NULL. */

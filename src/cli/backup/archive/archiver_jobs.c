@@ -54,6 +54,10 @@ static void finish_base(struct archiver *archiver, const struct archive_task *ta
     if (!task->has_succeeded || task->base.span != catalog_last_span(archiver->catalog)->number) {
         cluster_complain(archiver->client, "%s was not completed, and will be taken again", folder);
         delay_next_base(archiver);
+        /* Garbage that is still there may be all that is in the way. */
+        if (task->lacked_room && !archiver->has_garbage && archiver_spare_bases(archiver) > 0) {
+            archiver_drop_spare_bases(archiver);
+        }
         archiver->has_garbage = true;
         return;
     }
@@ -315,6 +319,7 @@ static bool end_job(struct archiver *archiver)
         return true;
     }
     task.has_succeeded = false;
+    task.lacked_room = false; /* The caller makes room. */
     finish_base(archiver, &task);
     return true;
 }

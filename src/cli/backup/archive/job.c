@@ -105,6 +105,7 @@ static bool take_base(struct archive_job *job)
     struct backup_result result = {0};
     const bool is_taken = backup_take(request, &result) && describe_base(job) && verify_base(job);
     task->stored_size = result.stored;
+    task->lacked_room = result.lacked_room;
     object_store_close(request->store);
     object_store_close(previous);
     return is_taken;

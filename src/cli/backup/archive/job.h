@@ -24,6 +24,7 @@ struct archive_task {
     uint64_t known_replay_ns; /* The part of `replay_ns` that the archiver has counted. */
 
     bool has_succeeded;
+    bool lacked_room;       /* A base has failed because the store is full. */
     uint64_t stored_size;   /* Bytes that the base has added. */
     uint64_t next_pack;     /* For the catalog, after upkeep. */
     enum bases_state bases; /* After upkeep and rereading. */

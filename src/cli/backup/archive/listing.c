@@ -3,6 +3,7 @@
 #include "base/os/heap.h"
 #include "cli/backup/archive/inspect.h"
 #include "cli/backup/archive/objects.h"
+#include "cli/backup/archive/retention_store.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -286,6 +287,30 @@ static void warn_of_early_undo(const struct cluster_client *client,
     }
 }
 
+/* The listing is useful without the retention, so its fields are null if it cannot be read. */
+static void add_retention(const struct cluster_client *client,
+                          struct archive *archive,
+                          json_t *listing)
+{
+    struct retention retention = {.retain_ms = RETENTION_UNKNOWN};
+    uint64_t number = 0;
+    if (retention_store_find(archive, &number) == Q_OK && number != 0) {
+        (void)retention_store_load(archive, number, &retention); /* It stays unknown. */
+    }
+    const json_int_t pending_s = (json_int_t)(retention.pending_ms / 1000);
+    (void)json_object_set_new(listing, "retain_s",
+                              retention.retain_ms != RETENTION_UNKNOWN
+                                  ? json_integer((json_int_t)(retention.retain_ms / 1000))
+                                  : json_null());
+    (void)json_object_set_new(listing, "pending_retain_s",
+                              pending_s != 0 ? json_integer(pending_s) : json_null());
+    if (pending_s != 0) {
+        cluster_complain(
+            client, "warning: history older than %lld s will be deleted: see the archiver's log",
+            (long long)pending_s);
+    }
+}
+
 enum cli_exit archive_list(const struct cluster_client *client, struct archive *archive)
 {
     const struct catalog *catalog = &archive->catalog;
@@ -302,6 +327,9 @@ enum cli_exit archive_list(const struct cluster_client *client, struct archive *
     add_ranges(catalog, ranges, json_object_get(listing, "gaps"));
     add_bases(catalog, json_object_get(listing, "bases"));
     add_events(&list, ranges, json_object_get(listing, "events"));
+    char error[ARCHIVE_ERROR_SIZE];
+    memcpy(error, archive->error, sizeof error);
+    add_retention(client, archive, listing);
     if (client->output == CLI_JSON) {
         cluster_print_json(listing, client->out);
     } else {
@@ -316,7 +344,7 @@ enum cli_exit archive_list(const struct cluster_client *client, struct archive *
                          list.seen_count - EVENTS_MAX);
     }
     if (result != Q_OK) {
-        cluster_complain(client, "not all flushes and drops are listed: %s", archive->error);
+        cluster_complain(client, "not all flushes and drops are listed: %s", error);
     }
     json_decref(listing);
     heap_free(list.items);

@@ -17,6 +17,7 @@ struct object_store {
     const char *key_file; /* NULL = no encryption. */
     struct cipher_key key;
     char error[OBJECT_ERROR_SIZE];
+    bool was_full;
 };
 
 /* The contracts are those of object_store.h. An open function sets its handle even if it fails, and

@@ -32,6 +32,7 @@ int object_store_fail(
     (void)vsnprintf(text + used, sizeof text - used, format, arguments);
     va_end(arguments);
     copy_printable(text, store->error, sizeof store->error);
+    store->was_full |= err == Q_ENOSPC;
     return err;
 }
 
@@ -141,6 +142,7 @@ struct object_store *object_store_at(const struct object_store *store, const cha
 {
     struct object_store *copy = heap_alloc(sizeof *copy);
     *copy = *store;
+    copy->was_full = false;
     copy->backend->clone(copy);
     while (folder[0] != '\0') {
         const size_t size = strcspn(folder, "/");
@@ -172,6 +174,11 @@ void object_store_close(struct object_store *store)
 const char *object_store_error(const struct object_store *store)
 {
     return store->error;
+}
+
+bool object_store_was_full(const struct object_store *store)
+{
+    return store->was_full;
 }
 
 const char *object_store_location(const struct object_store *store)

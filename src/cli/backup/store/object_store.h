@@ -63,6 +63,8 @@ void object_store_close(struct object_store *store);
 
 /* The last failure of the store or of one of its readers and writers. Borrowed until the next. */
 const char *object_store_error(const struct object_store *store);
+/* Whether any call has failed with Q_ENOSPC. */
+bool object_store_was_full(const struct object_store *store);
 /* The path or URL, without a slash at its end. */
 const char *object_store_location(const struct object_store *store);
 bool object_store_is_directory(const struct object_store *store);
