@@ -76,3 +76,11 @@ size_t entry_step_count(struct bytes payload, struct bytes *scratch)
                                                     : request.arg_count / 2;
     return count > 0 ? count : 1;
 }
+
+uint64_t entry_rewind_ms(struct bytes payload, struct bytes *scratch)
+{
+    struct request request;
+    const bool rewinds = request_peek_op(payload) == OP_CLOCK &&
+                         request_decode(payload, &request, scratch) == Q_OK && request.a > 0;
+    return rewinds ? (uint64_t)request.a : 0;
+}

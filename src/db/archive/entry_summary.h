@@ -17,5 +17,7 @@ bool entry_is_flush(struct bytes payload, struct bytes *scratch);
 bool entry_is_locking(struct bytes payload, struct bytes *scratch);
 /* A measure of the work of applying it, at least 1: its commands, or its pairs of arguments. */
 size_t entry_step_count(struct bytes payload, struct bytes *scratch);
+/* The time to which the entry sets its shard's clock back; 0 = it does not. */
+uint64_t entry_rewind_ms(struct bytes payload, struct bytes *scratch);
 
 #endif

@@ -1,11 +1,9 @@
 /* Stores what the log tracker delivers, and finds the flushes and drops in it. */
-#include "base/err.h"
 #include "base/os/clock.h"
 #include "cli/backup/archive/archiver_private.h"
 #include "cli/backup/archive/recall.h"
 #include "cli/backup/archive/schedule.h"
 #include "db/archive/entry_summary.h"
-#include "db/request.h"
 
 #include <inttypes.h>
 
@@ -64,11 +62,8 @@ static void note_time(struct archiver *archiver,
     }
     /* The batch's offset may have been raised after the entry, so only the stamp is a sure limit.
      */
-    struct request request;
-    const bool rewinds = request_peek_op(entry->payload) == OP_CLOCK &&
-                         request_decode(entry->payload, &request, archiver->arguments) == Q_OK &&
-                         request.a > 0;
-    const uint64_t latest_ms = rewinds ? (uint64_t)request.a : stamp_ms;
+    const uint64_t rewind_ms = entry_rewind_ms(entry->payload, archiver->arguments);
+    const uint64_t latest_ms = rewind_ms != 0 ? rewind_ms : stamp_ms;
     if (archiver->rewound_ms == 0 && latest_ms + IN_FLIGHT_MS < archiver->resumed_ms) {
         archiver->rewound_ms = latest_ms;
     }
