@@ -53,14 +53,19 @@ bool scratch_space_announce(struct scratch_space *space,
             size_text((int64_t)input.base_size, texts[2]), texts[0]);
         return false;
     }
-    if (size > space->announced_size) {
-        space->announced_size = size;
-        cluster_complain(client,
-                         "the replay needs up to %s of scratch space in %s, or %s if the data has "
-                         "not grown since the base",
-                         texts[0], directory, size_text((int64_t)steady_size, texts[1]));
-        warn_if_short(client, directory, size);
+    if (size <= space->announced_size) {
+        return true;
     }
+    space->announced_size = size;
+    char if_steady[SIZE_TEXT_SIZE + 60] = "";
+    if (size > steady_size + steady_size / 4) {
+        (void)snprintf(if_steady, sizeof if_steady,
+                       ", or %s if the data has not grown since the base",
+                       size_text((int64_t)steady_size, texts[1]));
+    }
+    cluster_complain(client, "the replay needs up to %s of scratch space in %s%s", texts[0],
+                     directory, if_steady);
+    warn_if_short(client, directory, size);
     return true;
 }
 
