@@ -4,6 +4,7 @@
 #include "cli/backup/archive/restorable.h"
 #include "cli/backup/rows_file.h"
 #include "db/archive/row_page.h"
+#include "server/allocator.h"
 
 #define QUEUE_SIZE_MAX ((size_t)16 * 1024 * 1024)
 /* A larger entry or row is in memory several times, so the engine makes room for it. */
@@ -13,6 +14,14 @@ static void pace(struct archive_replay *run)
 {
     scratch_space_follow(&run->space, run->client, run->scratch_parent,
                          scratch_engine_pace(&run->scratch));
+}
+
+/* From the first large row or entry on, freed pages go back to the kernel at once. For smaller
+ * ones, that would cost a page fault for each block that is read. */
+static int make_room(struct archive_replay *run)
+{
+    allocator_set_short(true);
+    return scratch_engine_shrink(&run->scratch);
 }
 
 /* ---- the base ---- */
@@ -30,7 +39,7 @@ static int load_row(void *context, struct bytes rest, struct bytes value)
     key.size += rest.size;
     const struct engine_operation put = {ENGINE_PUT, storage_key_bytes(&key), value};
     int err = run->scratch.engine->ops->write(run->scratch.engine, &put, 1);
-    err = err == Q_OK && value.size > LARGE_ENTRY_SIZE ? scratch_engine_shrink(&run->scratch) : err;
+    err = err == Q_OK && value.size > LARGE_ENTRY_SIZE ? make_room(run) : err;
     run->has_engine_failed = err != Q_OK;
     if (err != Q_OK) {
         scratch_engine_explain(&run->scratch, err, run->error, sizeof run->error);
@@ -119,7 +128,7 @@ static bool add_entry(struct archive_replay *run, const struct archive_entry *ar
     run->bytes_read += entry.payload.size;
     pace(run);
     const bool is_large = entry.payload.size > LARGE_ENTRY_SIZE;
-    int err = is_large ? scratch_engine_shrink(&run->scratch) : Q_OK;
+    int err = is_large ? make_room(run) : Q_OK;
     err = err == Q_OK ? replay_add(run->replay, archived->shard, archived->index, &entry) : err;
     return check_replay(run, err == Q_OK && is_large ? scratch_engine_shrink(&run->scratch) : err);
 }

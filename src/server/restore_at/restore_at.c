@@ -336,7 +336,6 @@ static enum cli_exit restore_replayed(const struct restore_request *request,
                    .read = read_shard,
                    .context = &restore}};
     allocator_configure(MEMORY_BUDGET);
-    allocator_set_short(true);
     enum cli_exit code = CLI_ERROR;
     if (store != NULL ? prepare_archive(&restore) : prepare_base(&restore)) {
         add_shards(&restore);
