@@ -16,7 +16,7 @@ import time
 import traceback
 import urllib.error
 
-from harness import ROOT, Process, new_directory, note
+from harness import ROOT, Process, new_directory, note, run
 
 UNVERIFIED = ssl._create_unverified_context()  # Probes check no certificate.
 TICK_S = 1
@@ -113,6 +113,8 @@ class Pod(threading.Thread):
     def passes(self, container, kind):
         if kind not in container:
             return True
+        if "exec" in container[kind]:
+            return run(self.enter(container) + container[kind]["exec"]["command"])[0] == 0
         probe = container[kind]["httpGet"]
         ports = {port["name"]: port["containerPort"] for port in container["ports"]}
         connection = http.client.HTTPSConnection(self.kubelet.network.addresses[self.host],
