@@ -1,0 +1,379 @@
+#!/usr/bin/python3
+# takes: 30 s
+# time limit: 900 s
+"""Seeded histories with clock steps, reverted disks, `recover` and kills, archived under writes.
+
+Then objects of the archive are damaged or removed in turn. Every restore must give the true state
+of its time, or fail and name the cause. The seed fixes the faults, but not the scheduling.
+"""
+import collections
+import contextlib
+import itertools
+import json
+import math
+import random
+import re
+import shutil
+import struct
+import threading
+import time
+
+from archiver import LIMIT_S, Archiver, now_ms, time_text
+from harness import (LONG, QUORATE, Error, Resp, Serve, case, encode, equal, expect, main,
+                     new_directory, note, run, wait_until)
+from point_in_time import at_node, quorate, select
+from skewed_clocks import Skewed, library
+
+WRITERS = range(3)
+# How far a cut may be from its time: see "Clock offsets" in docs/reference/archive.md.
+TOLERANCE_MS = 1000
+# Each is longer than a run, so no two moments have the same cluster time. One is beyond retention.
+STEPS_MS = [3600_000, -3600_000, 2 * 3600_000, 10 * 86400_000]
+OUTSIDE = re.compile(r"gap|nearest|the archive (begins|ends)|can be restored")
+
+# `real_ms` is by the test's clock, `cluster_ms` by that of most nodes. `branch` counts the reverts
+# and recoveries before it.
+Moment = collections.namedtuple("Moment", "real_ms cluster_ms branch after")
+
+
+def read_state(client):
+    """Each writer's write numbers. A transaction appends one, and sets it in another key."""
+    state = []
+    for writer in WRITERS:
+        log, last = client.ok("MGET", f"log{writer}", f"last{writer}")
+        state.append([int(word) for word in (log or b"").split()])
+        equal(state[-1][-1:], [int(last)] if last else [], f"a torn transaction of writer {writer}")
+    return state
+
+
+class Writers:
+    def __init__(self, ports):
+        self.ports = ports
+        self.numbers = itertools.count()
+        self.sent_ms, self.acknowledged_ms = {}, {}
+        self.threads, self.stopping = [], threading.Event()
+
+    def start(self):
+        self.stopping.clear()
+        self.threads = [threading.Thread(target=self.write, args=(one,)) for one in WRITERS]
+        for thread in self.threads:
+            thread.start()
+
+    def stop(self):
+        self.stopping.set()
+        for thread in self.threads:
+            thread.join()
+
+    def write(self, writer):
+        while not self.stopping.wait(0.05):
+            number, ports = next(self.numbers), self.ports()
+            self.sent_ms[number] = time.time() * 1000
+            with contextlib.suppress(OSError, EOFError), \
+                    Resp(ports[number % len(ports)], LIMIT_S) as client:
+                client.send(encode("MULTI") + encode("APPEND", f"log{writer}", f"{number} ")
+                            + encode("SET", f"last{writer}", number) + encode("EXEC"))
+                reply = [client.read() for _ in range(4)][-1]
+                if isinstance(reply, list) and not any(isinstance(one, Error) for one in reply):
+                    self.acknowledged_ms[number] = time.time() * 1000
+
+    def await_writes(self, count):
+        wanted = len(self.acknowledged_ms) + count
+        wait_until(lambda: len(self.acknowledged_ms) >= wanted, LIMIT_S, "writes go on")
+
+
+class History:
+    """Runs faults on a cluster and its archiver, and records what was true when."""
+
+    def __init__(self, cluster, draw):
+        self.cluster, self.draw = cluster, draw
+        self.nodes = list(cluster.all_nodes())
+        self.writers = Writers(lambda: [cluster.resp(node) for node in self.nodes])
+        self.archivers, self.moments = [], []
+        self.branches = []  # The last state of each.
+        self.clock_file = new_directory() / "clock"
+        self.shift_archiver(0)
+
+    def __enter__(self):
+        self.cluster.start_all()
+        return self
+
+    def __exit__(self, *ignored):
+        for process in [*self.cluster.processes.values(), *(one.process for one in self.archivers)]:
+            process.kill()
+        self.writers.stop()
+
+    def shift_archiver(self, shift_ms):
+        self.clock_file.touch()
+        with open(self.clock_file, "r+b") as file:
+            file.write(struct.pack("q", shift_ms))
+
+    def begin_archive(self):
+        urls = ",".join(f"http://127.0.0.1:{self.cluster.http(node)}" for node in self.nodes)
+        self.archivers.append(Archiver(
+            {"QUORATE_URL": urls, "WALL_CLOCK_FILE": str(self.clock_file),
+             "LD_PRELOAD": str(library), "ASAN_OPTIONS": "verify_asan_link_order=0"},
+            "--base-interval-s", self.draw.choice([5, 3600])))
+        self.archivers[-1].__enter__()
+
+    def catch_up(self):
+        """With all clocks right. A range that ends in the future is from before their correction;
+        if no other follows it, the restores will show what that costs."""
+        archiver, now = self.archivers[-1], now_ms()
+
+        def has_reached():
+            end_ms = archiver.listing()["ranges"][-1]["to_ms"]
+            return end_ms >= now and (end_ms <= now_ms() + TOLERANCE_MS or now_ms() > now + 20_000)
+        archiver.wait(has_reached, "the archive reaches the present")
+
+    def mark(self, after, shift_ms=0):
+        """Lets the writers work, and records a moment in between."""
+        self.writers.await_writes(self.draw.randint(20, 60))
+        now = now_ms()
+        self.moments.append(Moment(now, now + shift_ms, len(self.branches), after))
+        self.writers.await_writes(self.draw.randint(10, 30))
+
+    def end_branch(self):
+        self.writers.stop()
+        with select(self.cluster, 0) as client:
+            self.branches.append(read_state(client))
+
+    def stop_nodes(self):
+        for node in self.nodes:
+            self.cluster.processes[node].kill()
+
+    def start_nodes(self):
+        for node in self.nodes:
+            self.cluster.start(node)
+        self.cluster.wait_ready(self.nodes)
+
+    def await_cluster_time(self, shift_ms):
+        def follows(key):
+            with Resp(self.cluster.resp(1), LIMIT_S) as client:
+                before = now_ms()
+                is_set = client.command("SET", key, 1, "PX", 600_000) == "OK"
+                end = client.command("PEXPIRETIME", key)
+            return is_set and isinstance(end, int) and (
+                before - 300 <= end - 600_000 - shift_ms <= now_ms() + 300)
+        for key in range(8):  # In every shard.
+            wait_until(lambda key=key: follows(key), LIMIT_S, "the shards follow the clocks")
+
+    def step_clocks(self, everywhere=False):
+        nodes = self.draw.sample(self.nodes, self.draw.randint(0, len(self.nodes)))
+        has_archiver = not nodes or self.draw.random() < 0.6
+        step_ms = self.draw.choice(STEPS_MS)
+        if everywhere:
+            nodes, has_archiver, step_ms = self.nodes, True, STEPS_MS[0]
+        what = f"a step of {step_ms} ms on nodes {nodes}{' and the archiver' * has_archiver}"
+        note(what)
+        for shift_ms in (step_ms, 0):
+            self.cluster.shift(nodes, shift_ms)
+            self.shift_archiver(shift_ms if has_archiver else 0)
+            cluster_shift_ms = shift_ms if 2 * len(nodes) > len(self.nodes) else 0
+            self.await_cluster_time(cluster_shift_ms)
+            self.mark(what if shift_ms else f"the correction of {what}", cluster_shift_ms)
+            if shift_ms:
+                self.writers.await_writes(100)  # The archiver commits meanwhile.
+
+    def step_all_clocks(self):
+        self.step_clocks(everywhere=True)
+
+    def revert_disks(self):
+        snapshot = new_directory()
+        self.stop_nodes()
+        for node in self.nodes:
+            shutil.copytree(self.cluster.data_directory(node), snapshot / str(node))
+        self.start_nodes()
+        self.mark("a snapshot")
+        self.catch_up()
+        self.end_branch()
+        is_archiver_down = self.draw.random() < 0.7 or not LONG
+        if is_archiver_down:
+            self.archivers[-1].process.kill()
+        self.stop_nodes()
+        for node in self.nodes:
+            shutil.rmtree(self.cluster.data_directory(node))
+            (snapshot / str(node)).rename(self.cluster.data_directory(node))
+        self.start_nodes()
+        self.writers.start()
+        if is_archiver_down:  # The new log grows beyond the abandoned one.
+            self.writers.await_writes(sum(map(len, self.branches[-1])) - self.count_writes() + 30)
+            self.archivers[-1].start()
+        self.mark("a revert")
+
+    def count_writes(self):
+        with select(self.cluster, 0) as client:
+            return sum(len(wait_until(lambda one=one: client.ok("GET", f"log{one}"), LIMIT_S,
+                                      "a write").split()) for one in WRITERS)
+
+    def recover(self):
+        """Node 1 goes on alone. The old archiver stays, beside one with a new destination."""
+        self.end_branch()
+        self.stop_nodes()
+        self.nodes = [1]
+        directory, plan = ["--data-dir", self.cluster.data_directory(1)], new_directory() / "plan"
+        plan.write_text(quorate("recover", "plan", *directory, "-o", "json")[0])
+        quorate("recover", "apply", *directory, plan)
+        self.start_nodes()
+        self.writers.start()
+        self.begin_archive()
+        self.mark("a recovery")
+
+    def kill_node(self):
+        node = self.draw.choice(self.nodes)
+        self.cluster.processes[node].kill()
+        if len(self.nodes) > 1:
+            self.mark(f"a kill of node {node}")
+        self.cluster.start(node)
+        self.cluster.wait_ready(self.nodes)
+        self.mark(f"a restart of node {node}")
+
+    def kill_archiver(self):
+        time.sleep(self.draw.random())
+        self.archivers[-1].process.kill()
+        self.mark("a kill of the archiver")
+        self.archivers[-1].start()
+
+    def run(self, faults):
+        self.begin_archive()
+        self.writers.start()
+        self.mark("the start")
+        for fault in faults:
+            note(fault.__name__)
+            fault(self)
+            if self.draw.random() < 0.5:
+                self.catch_up()
+        self.catch_up()
+        self.mark("all faults")
+        self.end_branch()
+        self.catch_up()
+        self.__exit__()
+
+    def flaw(self, state, moment):
+        """Why `state` was not true at that moment, or None."""
+        for got, final in zip(state, self.branches[moment.branch]):
+            if got != final[:len(got)]:
+                return f"it has holes, or another history's {sorted(set(got) - set(final))}"
+            late = [n for n in got if self.writers.sent_ms[n] > moment.real_ms + TOLERANCE_MS]
+            lost = [n for n in final[len(got):] if
+                    self.writers.acknowledged_ms.get(n, math.inf) < moment.real_ms - TOLERANCE_MS]
+            if late or lost:
+                return f"a writer has {len(late)} later writes, and lacks {len(lost)} earlier ones"
+        return None
+
+
+class Judge:
+    """Restores one archive of a history into `target`."""
+
+    def __init__(self, history, archiver, target):
+        self.history, self.directory, self.target = history, archiver.destination, target
+        self.ranges = archiver.listing()["ranges"]
+        self.restorable = []  # Moments, each with the flags that it needs.
+        self.counts = collections.Counter()
+
+    def restore(self, moment, *flags):
+        """The state or None, and the errors."""
+        code, out, err = run([QUORATE, "restore", self.directory, "--at",
+                              time_text(moment.cluster_ms), "--keyspace", "default", "--as", "copy",
+                              "--shards", 1, "-o", "json", *at_node(self.target), *flags], LIMIT_S)
+        expect(code in (0, 1, 2), f"the restore ends with {code}: {err}")
+        self.counts["refused" if code else "restored"] += 1
+        if code:
+            return None, err
+        with select(self.target, json.loads(out)["number"]) as client:
+            state = read_state(client)
+        quorate("keyspace", "drop", "copy", "--force", *at_node(self.target))
+        return state, err
+
+    def check_intact(self, moment):
+        listed = [one for one in self.ranges if one["from_ms"] <= moment.cluster_ms <= one["to_ms"]]
+        context = f"{moment} in {self.ranges}"
+        state, err = self.restore(moment)
+        if state is not None:
+            flaw = self.history.flaw(state, moment)
+            expect(flaw is None, f"a wrong restore: {flaw}\n{context}\n{err}")
+            self.restorable.append((moment, ()))
+        elif len(listed) > 1 or (listed and "clock went back" in err):
+            expect("--span" in err, f"{context}\n{err}")
+            self.check_spans(moment, listed)
+        else:
+            expect(not listed and OUTSIDE.search(err), f"refused without cause: {context}\n{err}")
+
+    def check_spans(self, moment, listed):
+        """A span whose clock jumped over the time gives the state before the jump."""
+        for span in listed:
+            flags = ("--span", span["span"])
+            state, err = self.restore(moment, *flags)
+            expect(state is not None, f"{moment} {flags}: {err}")
+            expect(any(all(got == final[:len(got)] for got, final in zip(state, branch))
+                       for branch in self.history.branches), f"{moment} {flags} is of no history")
+            flaw = self.history.flaw(state, moment)
+            has_jumped = span["to_ms"] - span["from_ms"] > STEPS_MS[0] / 2
+            expect(flaw is None or has_jumped, f"a wrong restore: {flaw}\n{moment} in {span}")
+            if flaw is None:
+                self.restorable.append((moment, flags))
+
+    def check_damaged(self, path, is_missing):
+        """Restores the first time after the object was written, which most likely needs it."""
+        name, contents = str(path.relative_to(self.directory)), path.read_bytes()
+        written_ms = path.stat().st_mtime * 1000 - (1000 if name.startswith("log") else 0)
+        moment, flags = next((one for one in self.restorable if one[0].real_ms > written_ms),
+                             self.restorable[-1])
+        saved = path.rename(new_directory() / "saved")
+        at = self.history.draw.randrange(8 * len(contents))
+        if not is_missing:
+            damaged = bytearray(contents)
+            damaged[at // 8] ^= 1 << at % 8
+            path.write_bytes(damaged)
+        state, err = self.restore(moment, *flags)
+        saved.replace(path)
+        context = f"{name} {'missing' if is_missing else f'with bit {at} flipped'}, {moment}\n{err}"
+        if state is not None:
+            flaw = self.history.flaw(state, moment)
+            expect(flaw is None, f"a wrong restore: {flaw}\n{context}")
+        else:  # Without its last objects, an archive looks like one that ends earlier.
+            is_last = is_missing and name.startswith("log") and OUTSIDE.search(err)
+            expect(path.name in err or is_last, f"the cause is not named: {context}")
+
+    def objects(self):
+        """In the short run, one of each kind."""
+        paths = sorted(path for path in self.directory.rglob("[!.]*")
+                       if path.is_file() and path.stat().st_size > 0)
+        self.history.draw.shuffle(paths)
+        return paths if LONG else list({(path.suffix, path.parent == self.directory): path
+                                        for path in paths}.values())
+
+
+def check_history(node_count, faults):
+    draw = random.Random(random.getrandbits(64))
+    with Skewed([0] * node_count, shards=2) as cluster, History(cluster, draw) as history:
+        history.run(faults)
+    with Serve(1, ["--shards", 1]) as target:
+        target.start_all()
+        for archiver in history.archivers:
+            judge = Judge(history, archiver, target)
+            for moment in history.moments:
+                judge.check_intact(moment)
+            for path in judge.objects() if judge.restorable else []:
+                for is_missing in (False, True):
+                    judge.check_damaged(path, is_missing)
+            note(f"{len(judge.restorable)} of {len(history.moments)} moments restore; "
+                 f"in all {dict(judge.counts)}")
+        expect(history.moments[-1] in dict(judge.restorable), "the last moment does not restore")
+
+
+@case("restores are true or refused after clocks were ahead, a revert, a kill and damage")
+def _():
+    faults = [History.step_all_clocks, History.revert_disks, History.kill_archiver]
+    check_history(1, random.sample(faults, len(faults)))
+
+
+def drawn_history():
+    faults = [History.step_clocks] * 3 + [History.revert_disks] * 2 + [
+        History.kill_archiver, History.kill_node, History.recover]
+    check_history(random.choice([1, 3, 3]), random.sample(faults, 5))
+
+
+for history_number in range(1, 7):
+    case(f"restores are true or refused in drawn history {history_number}", True)(drawn_history)
+
+main()
