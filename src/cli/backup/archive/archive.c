@@ -202,6 +202,35 @@ static int refuse_repeated(struct archive *archive,
     return Q_EINVAL;
 }
 
+/* Whether the time lies between two of the spans that precede `span`. */
+static bool is_in_earlier_gap(const struct catalog *catalog,
+                              const struct catalog_span *span,
+                              uint64_t at_ms)
+{
+    bool has_before = false;
+    bool has_after = false;
+    for (const struct catalog_span *earlier = catalog->spans; earlier < span; earlier++) {
+        struct catalog_range range;
+        if (catalog_range_of(catalog, earlier, &range)) {
+            has_before |= range.to_ms < at_ms;
+            has_after |= has_before && range.from_ms > at_ms;
+        }
+    }
+    return has_after;
+}
+
+static int refuse_earlier_gap(struct archive *archive,
+                              const struct catalog_span *span,
+                              uint64_t at_ms)
+{
+    char at[ARCHIVE_TIME_SIZE];
+    (void)snprintf(archive->error, sizeof archive->error,
+                   "%s is in a gap of the archive. The cluster's clock went back later, and "
+                   "--span %" PRIu64 " restores the state from when it passed that time again",
+                   archive_time_text(at_ms, at), span->number);
+    return Q_EINVAL;
+}
+
 int archive_plan_query(struct archive *archive,
                        const struct archive_query *query,
                        struct archive_plan *out_plan)
@@ -237,6 +266,10 @@ int archive_plan_query(struct archive *archive,
     if (found != NULL && query->span == ARCHIVE_ANY_SPAN &&
         query->at_ms >= catalog_repeated_from(catalog, found)) {
         return refuse_repeated(archive, found, query->at_ms, after_ms);
+    }
+    if (found != NULL && query->span == ARCHIVE_ANY_SPAN &&
+        is_in_earlier_gap(catalog, found, query->at_ms)) {
+        return refuse_earlier_gap(archive, found, query->at_ms);
     }
     if (found != NULL) {
         return plan_in_span(archive, found, query, out_plan);

@@ -369,6 +369,26 @@ TEST(the_last_commit_is_found_in_a_pack_and_outlives_deletion)
 
 /* ---- plans and names ---- */
 
+TEST(a_time_in_a_gap_is_not_taken_from_a_later_span_that_passed_it_again)
+{
+    struct archive archive = {0};
+    struct archive_plan plan;
+    struct catalog *catalog = &archive.catalog;
+    catalog_init(catalog, 1, CLUSTER);
+    static const uint64_t ranges[][2] = {{100, 200}, {300, 400}, {50, 900}};
+    for (size_t i = 0; i < 3; i++) {
+        add_base(catalog, ranges[i][0]);
+        catalog_last_span(catalog)->complete_ms = ranges[i][1];
+        catalog_end_span(catalog, "a gap");
+    }
+    EXPECT(archive_plan(&archive, 250, &plan) == Q_EINVAL);
+    EXPECT(strstr(archive.error, "--span 2") != NULL);
+    const struct archive_query query = {.at_ms = 250, .span = 2};
+    EXPECT(archive_plan_query(&archive, &query, &plan) == Q_OK);
+    EXPECT(archive_plan(&archive, 500, &plan) == Q_OK && plan.span == 2);
+    catalog_deinit(catalog);
+}
+
 TEST(a_time_in_two_spans_needs_a_span_and_a_plan_may_use_an_older_base)
 {
     struct archive archive = {0};
@@ -450,6 +470,7 @@ TEST_MAIN(CASE(links_carry_every_change_of_the_catalog),
           CASE(a_segment_of_another_copy_of_the_archive_is_refused),
           CASE(a_damaged_last_commit_is_named_and_then_continued_from_the_one_before),
           CASE(the_last_commit_is_found_in_a_pack_and_outlives_deletion),
+          CASE(a_time_in_a_gap_is_not_taken_from_a_later_span_that_passed_it_again),
           CASE(a_time_in_two_spans_needs_a_span_and_a_plan_may_use_an_older_base),
           CASE(a_time_between_a_step_back_and_the_next_base_needs_a_span),
           CASE(a_flush_has_the_name_of_its_time))
