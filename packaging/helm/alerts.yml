@@ -149,3 +149,16 @@ groups:
         for: 15m
         annotations:
           summary: "{{ $labels.job }} has had no complete backup for 26 hours: see the log of quorate-backup.service, or of the CronJob."
+  # From `quorate restore ARCHIVE --verify-only --metrics-file FILE`, through the node exporter.
+  - name: quorate-rehearsal
+    rules:
+      - alert: QuorateRehearsalFailed
+        expr: quorate_rehearsal_success == 0
+        annotations:
+          summary: "The last rehearsal of a restore on {{ $labels.instance }} failed: see the output of quorate restore --verify-only."
+      - alert: QuorateRehearsalOverdue
+        # Prometheus' history counts too, so that it also fires when the file or its machine is gone.
+        expr: time() - max_over_time(quorate_rehearsal_timestamp_seconds[7d]) > 50 * 3600
+        for: 15m
+        annotations:
+          summary: "No restore has been rehearsed on {{ $labels.instance }} for two days: check the job that runs quorate restore --verify-only."

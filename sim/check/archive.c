@@ -18,6 +18,7 @@ void archive_check_init(struct archive_check *check, struct world *world)
 void archive_check_deinit(struct archive_check *check)
 {
     buf_deinit(&check->log);
+    buf_deinit(&check->checksums);
     buf_deinit(&check->commits);
     check->has_begun = false;
 }
@@ -90,6 +91,12 @@ void archive_check_map(void *context, const struct cluster_map *map, uint64_t ti
     }
     buf_deinit(&own);
     buf_deinit(&committed);
+}
+
+void archive_check_checksum(void *context, const struct log_checksum *checksum)
+{
+    struct archive_check *check = context;
+    buf_append(&check->checksums, bytes_of(checksum, sizeof *checksum));
 }
 
 void archive_check_asked(struct archive_check *check)

@@ -29,8 +29,9 @@ struct archive_check {
     struct archive_progress delivered;
     struct archive_progress saved;
     struct cluster_members founders[SIM_GROUPS_MAX];
-    struct buf log;     /* Owned: group u32, index u64 and the entry, for each one. */
-    struct buf commits; /* Owned: the commit indexes at each request. */
+    struct buf log;       /* Owned: group u32, index u64 and the entry, for each one. */
+    struct buf checksums; /* Owned: a struct log_checksum for each result. */
+    struct buf commits;   /* Owned: the commit indexes at each request. */
 };
 
 void archive_check_init(struct archive_check *check, struct world *world);
@@ -39,6 +40,7 @@ void archive_check_deinit(struct archive_check *check);
 /* A tracker's sink. */
 void archive_check_entries(void *context, const struct log_batch *batch);
 void archive_check_map(void *context, const struct cluster_map *map, uint64_t time_ms);
+void archive_check_checksum(void *context, const struct log_checksum *checksum);
 
 /* A request leaves now. */
 void archive_check_asked(struct archive_check *check);

@@ -1,18 +1,17 @@
 /* Restores the simulated archive to several times. Each time, the export must have the crossers'
- * accounts once each, and they must add up to 0. The whole log must give the replicas' rows. */
+ * accounts once each, and they must add up to 0. The whole log must give the replicas' rows
+ * and checksums. */
 #include "base/check.h"
 #include "base/err.h"
 #include "base/record.h"
 #include "core/hlc/hlc.h"
 #include "db/machine/keys.h"
-#include "node/offline/replay.h"
+#include "node/offline/replay_checksum.h"
 #include "sim/audit/digest.h"
 #include "sim/check/archive.h"
 #include "sim/world/world.h"
 
 #define RESTORE_COUNT 6
-/* Of the row META (docs/formats/storage.md). */
-#define META_MEMBERS_OFFSET 72
 
 struct logged {
     group_id group;
@@ -143,29 +142,38 @@ static void check_accounts(struct world *world, const struct accounts *accounts,
     }
 }
 
-/* A replica stores its first members, which are in no entry, and of no use to a restore. */
-static void add_founders(struct engine *engine, group_id group, const struct cluster_members *first)
+static struct log_checksum checksum_at(const struct archive_check *check, size_t place)
 {
-    struct storage_key key;
-    storage_key_meta(&key, group);
-    if (has_row(engine, &key)) {
-        return;
+    struct log_checksum checksum;
+    memcpy(&checksum, buf_bytes(&check->checksums).data + place * sizeof checksum, sizeof checksum);
+    return checksum;
+}
+
+static int compare_checksum(void *context, const struct replay_stop *stop)
+{
+    const struct archive_check *check = *(const struct archive_check **)context;
+    const struct log_checksum expected = checksum_at(check, stop->tag);
+    struct replay_checksum replayed;
+    const int err = replay_checksum_step(stop, &replayed);
+    world_trace(check->world, "archiver: compares the checksum of group %u at entry %llu",
+                expected.group, (unsigned long long)expected.index);
+    if (err == Q_OK && (replayed.hash != expected.hash || stop->entry->term != expected.term)) {
+        oracle_report(&check->world->oracles[expected.group], "archive",
+                      "the replay differs from the archived checksum of entry %llu",
+                      (unsigned long long)expected.index);
     }
-    struct raft_configuration members = {0};
-    for (node_id id = 1; members.voter_count < first->count; id++) {
-        if (cluster_members_have(first, id)) {
-            members.voters[members.voter_count++] = id;
-        }
+    return err;
+}
+
+/* Silent damage may be in the base, or in the only replica. */
+static int expect_checksums(const struct archive_check *check, struct replay *replay)
+{
+    const size_t count = buf_size(&check->checksums) / sizeof(struct log_checksum);
+    int err = Q_OK;
+    for (size_t i = 0; err == Q_OK && i < count && check->world->silent.row_count == 0; i++) {
+        err = replay_add_stop(replay, checksum_at(check, i).group, checksum_at(check, i).index, i);
     }
-    uint8_t row[META_MEMBERS_OFFSET + RAFT_CONFIGURATION_SIZE_MAX] = {0};
-    struct writer w = writer_of(row + META_MEMBERS_OFFSET, RAFT_CONFIGURATION_SIZE_MAX);
-    raft_configuration_encode(&members, &w);
-    const struct engine_operation put = {.kind = ENGINE_PUT,
-                                         .key = storage_key_bytes(&key),
-                                         .value =
-                                             bytes_of(row, META_MEMBERS_OFFSET + writer_size(&w))};
-    const int err = engine->ops->write(engine, &put, 1);
-    Q_CHECK(err == Q_OK);
+    return err;
 }
 
 static void compare_rows(const struct archive_check *check,
@@ -198,12 +206,11 @@ static void restore(const struct archive_check *check,
                                            .keyspace = base->keyspace,
                                            .queue_size_max =
                                                until_ms % 2 == 0 ? 1024 : ARCHIVE_LOG_SIZE_MAX,
-                                           .purge_max = world->options.purge_max};
-    for (group_id group = CLUSTER_GROUP_FIRST; group < world->group_end && compares_rows; group++) {
-        add_founders(options.engine, group, &check->founders[group]);
-    }
+                                           .purge_max = world->options.purge_max,
+                                           .on_stop = compare_checksum,
+                                           .context = &check};
     struct replay *replay = replay_new(&options);
-    int err = Q_OK;
+    int err = until_ms == REPLAY_ALL_TIMES ? expect_checksums(check, replay) : Q_OK;
     struct logged logged;
     for (struct bytes log = buf_bytes(&check->log); err == Q_OK && take_logged(&log, &logged);) {
         err = replay_add(replay, logged.group, logged.index, &logged.entry);

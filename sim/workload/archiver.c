@@ -44,7 +44,8 @@ struct archiver {
 
 static struct log_sink sink_of(struct archiver *archiver)
 {
-    return (struct log_sink){&archiver->check, archive_check_entries, archive_check_map};
+    return (struct log_sink){&archiver->check, archive_check_entries, archive_check_map,
+                             archive_check_checksum};
 }
 
 /* ---- holds ---- */

@@ -72,6 +72,17 @@ def keyspaces():
                    for number, count in enumerate(counts)}, ("KeyspaceUnavailable", "down"))
 
 
+@case("a rehearsal raises an alert when it fails, and when it is overdue or gone")
+def rehearsals():
+    expect_firing({'quorate_rehearsal_success{job="bad"}': "0x30",
+                   'quorate_rehearsal_success{job="good"}': "1x30"}, ("RehearsalFailed", "bad"))
+    stamp = 'quorate_rehearsal_timestamp_seconds{job="%s"}'
+    check({stamp % "late": "1x3200", stamp % "gone": GONE, stamp % "daily": "1x2000 120000x1200"},
+          'max by (alertname, job) (ALERTS{alertstate="firing"})',
+          {f'{{alertname="QuorateRehearsalOverdue", job="{job}"}}': 1 for job in ("late", "gone")},
+          hours=51)
+
+
 @case("a node that has met another cluster raises an alert")
 def split_brain():
     expect_firing({f'quorate_foreign_clusters{{job="{job}"}}': f"{count}x30"

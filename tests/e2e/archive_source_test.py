@@ -1,11 +1,13 @@
 #!/usr/bin/python3
-# takes: 20 s
+# takes: 50 s
 """An archive agrees with the cluster that it comes from, or says that it does not."""
 import json
+import re
 import shutil
 
+import redis_values
 from archiver import Archiver, url_of
-from harness import Serve, case, contains, equal, main, new_directory
+from harness import ROOT, Serve, case, contains, equal, expect, main, new_directory
 from point_in_time import select
 
 
@@ -25,22 +27,41 @@ def rehearse(archiver, *flags):
     return json.loads(archiver.restore("latest", "--verify-only", "-o", "json", *flags))
 
 
+def take_snapshot(cluster):
+    cluster.processes[1].stop()
+    snapshot = new_directory() / "snapshot"
+    shutil.copytree(cluster.data_directory(1), snapshot)
+    cluster.start_all()
+    return snapshot
+
+
+def revert(cluster, snapshot):
+    cluster.processes[1].stop()
+    shutil.rmtree(cluster.data_directory(1))
+    shutil.copytree(snapshot, cluster.data_directory(1))
+    cluster.start_all()
+
+
+def restart(cluster):
+    cluster.processes[1].stop()
+    cluster.start_all()
+
+
+def gauges(path):
+    samples = re.findall(r"^(\w+) (.+)$", path.read_text(), re.M)
+    return {name: float(value) for name, value in samples}
+
+
 def revert_and_resume(is_abandoned_in_base, real_count):
     with started() as cluster:
         write(cluster, "common", 3)
-        cluster.processes[1].stop()
-        snapshot = new_directory() / "snapshot"
-        shutil.copytree(cluster.data_directory(1), snapshot)
-        cluster.start_all()
+        snapshot = take_snapshot(cluster)
         write(cluster, "abandoned", 20 if is_abandoned_in_base else 0)
         with Archiver(url_of(cluster)) as archiver:
             write(cluster, "abandoned", 0 if is_abandoned_in_base else 20)
             archiver.catch_up()
             archiver.stop()
-            cluster.processes[1].stop()
-            shutil.rmtree(cluster.data_directory(1))
-            shutil.copytree(snapshot, cluster.data_directory(1))
-            cluster.start_all()
+            revert(cluster, snapshot)
             write(cluster, "real", real_count)
             archiver.start()
             archiver.catch_up()
@@ -53,7 +74,7 @@ def reverted():
     revert_and_resume(False, 100)
 
 
-@case("a revert is noticed if the abandoned writes are only in the base")
+@case("a revert is noticed if the abandoned writes are only in the base", long_only=True)
 def reverted_before_base():
     revert_and_resume(True, 100)
 
@@ -62,6 +83,90 @@ def reverted_before_base():
 def reverted_and_short():
     revert_and_resume(False, 5)
     revert_and_resume(False, 20)
+
+
+def compares_all(nodes):
+    with started("--checksum-every-ms", 200, nodes=nodes) as cluster:
+        with Archiver(url_of(cluster)) as archiver:
+            archiver.quorate("keyspace", "create", "later", "--number", 1, "--shards", 2)
+            write(cluster, "key", 50)
+            redis_values.fill(select(cluster, 1))
+            archiver.catch_up()
+
+            def is_all_compared():
+                compared = rehearse(archiver)["compared"]
+                return compared["share"] == 1 and compared["later_entries"] == 0
+            archiver.wait(is_all_compared, "the checksums cover all data")
+            path = new_directory() / "quorate.prom"
+            contains(archiver.restore("latest", "--verify-only", "--metrics-file", path),
+                     "compared with the source: 100.0 %")
+            found = gauges(path)
+            equal((found["quorate_rehearsal_success"], found["quorate_rehearsal_compared_ratio"]),
+                  (1, 1))
+            alerts = (ROOT / "packaging" / "alerts.yml").read_text()
+            expect(set(re.findall(r"quorate_rehearsal_\w+", alerts)) <= set(found), found)
+
+
+@case("a replay matches the checksums of a single node, also in shards newer than the base")
+def compared_alone():
+    compares_all(1)
+
+
+@case("a replay matches the checksums of three replicas", long_only=True)
+def compared_with_replicas():
+    compares_all(3)
+
+
+@case("without checksums a restore says so and succeeds, and a rehearsal compares the next base")
+def not_compared():
+    with started("--checksum-every-ms", 0) as cluster, Archiver(url_of(cluster)) as archiver:
+        redis_values.fill(select(cluster, 0))
+        archiver.catch_up()
+        result = rehearse(archiver)
+        equal((result["verified"], result["compared"]["share"], result["compared"]["checksums"]),
+              (True, 0, 0))
+        contains(archiver.restore("latest", "--verify-only"), "not compared with the source")
+        contains(archiver.restore("latest", "--verify-only", "--metrics-file",
+                                  new_directory() / "missing" / "file", code=1), "cannot write")
+        take_base(archiver)
+        equal(rehearse(archiver)["compared"]["base_shards"], 1)
+
+
+def take_base(archiver):
+    archiver.stop()
+    archiver.flags = ("--base-interval-s", 1)
+    archiver.start()
+    archiver.wait_for_message("bases/00000002 is complete")
+    archiver.stop()
+
+
+@case("a log of another history fails the comparison, with checksums and with the next base")
+def mismatch():
+    # Both histories end with an election at one index, so the archiver can compare only its term.
+    with started("--checksum-every-ms", 0) as cluster:
+        write(cluster, "common", 3)
+        snapshot = take_snapshot(cluster)
+        write(cluster, "abandoned", 20)
+        restart(cluster)
+        with Archiver(url_of(cluster)) as archiver:
+            archiver.stop()
+            revert(cluster, snapshot)
+            write(cluster, "real", 20)
+            cluster.options[-1] = 200  # Checksums begin only now, so both logs are equally long.
+            restart(cluster)
+            archiver.start()
+            archiver.catch_up()
+            write(cluster, "more", 1)
+            archiver.wait(lambda: rehearse(archiver, "--ignore-mismatch")["compared"]["mismatches"],
+                          "a checksum is archived")
+            path = new_directory() / "quorate.prom"
+            contains(archiver.restore("latest", "--verify-only", "--metrics-file", path, code=1),
+                     "differs from the cluster's checksum at log entry")
+            equal(gauges(path)["quorate_rehearsal_success"], 0)
+            contains(archiver.restore("latest", "--keyspace", 0, "--as", "copy", code=1),
+                     "Nothing was changed")
+            take_base(archiver)
+            contains(archiver.restore("latest", "--verify-only", code=1), "from bases/00000002")
 
 
 main()

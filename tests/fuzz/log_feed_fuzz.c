@@ -43,6 +43,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         log_section_write(&back, &section);
         Q_CHECK(buf_size(&back) == size - reader_left(&r));
     }
+    r = reader_of(in);
+    struct log_checksum checksum;
+    if (log_checksum_read(&r, &checksum)) {
+        buf_clear(&back);
+        log_checksum_write(&back, &checksum);
+        Q_CHECK(bytes_equal(buf_bytes(&back), bytes_of(data, size - reader_left(&r))));
+    }
     const int err = row_page_read(in, copy_row, &back);
     Q_CHECK(err == Q_OK || err == Q_EPROTO);
     buf_deinit(&back);

@@ -4,6 +4,7 @@
 #include "base/err.h"
 
 #define FORMAT            1
+#define TAG_CHECKSUM      1
 #define POSITION_SIZE     ((size_t)25)
 #define FOUNDER_SIZE      ((size_t)8)
 #define ENTRY_HEADER_SIZE ((size_t)21)
@@ -174,6 +175,25 @@ bool log_section_read(struct reader *r, struct log_section *out_section)
     section.problem = (enum log_problem)problem;
     *out_section = section;
     return true;
+}
+
+void log_checksum_write(struct buf *out, const struct log_checksum *checksum)
+{
+    buf_append_uint(out, TAG_CHECKSUM, 1);
+    buf_append_uint(out, checksum->group, 4);
+    buf_append_uint(out, checksum->index, 8);
+    buf_append_uint(out, checksum->term, 8);
+    buf_append_uint(out, checksum->hash, 8);
+}
+
+bool log_checksum_read(struct reader *r, struct log_checksum *out_checksum)
+{
+    const uint8_t tag = read_u8(r);
+    out_checksum->group = read_u32(r);
+    out_checksum->index = read_u64(r);
+    out_checksum->term = read_u64(r);
+    out_checksum->hash = read_u64(r);
+    return tag == TAG_CHECKSUM && !r->failed;
 }
 
 void log_entry_write(struct buf *out, const struct raft_entry *entry)

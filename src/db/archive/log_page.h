@@ -98,6 +98,19 @@ void log_section_write(struct buf *out, const struct log_section *section);
 /* Checks the entries too. */
 bool log_section_read(struct reader *r, struct log_section *out_section);
 
+/* What a majority of a group's replicas has computed for the checksum entry at `index`. From
+ * cluster version 5 on, any number of these follows the sections, ascending by group. */
+struct log_checksum {
+    group_id group;
+    raft_index index;
+    raft_term term;
+    uint64_t hash;
+};
+
+void log_checksum_write(struct buf *out, const struct log_checksum *checksum);
+/* False at the end of the page, or if something else follows. */
+bool log_checksum_read(struct reader *r, struct log_checksum *out_checksum);
+
 void log_entry_write(struct buf *out, const struct raft_entry *entry);
 /* Takes the first entry off `entries`. False at their end, or if it is malformed. */
 bool log_entry_take(struct bytes *entries, struct raft_entry *out_entry);

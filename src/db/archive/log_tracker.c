@@ -52,6 +52,7 @@ struct tracked {
     uint32_t missing_rounds;
     struct search search;
     struct fork_check fork;
+    raft_index checksum_index; /* Of the last result that was delivered, or the first position. */
 };
 
 struct log_tracker {
@@ -235,6 +236,7 @@ static void start_at_end(struct log_tracker *tracker,
     }
     tracker->groups[place].position.index = section->end_index;
     tracker->groups[place].position.term = section->end_term;
+    tracker->groups[place].checksum_index = section->end_index;
     if (place == 0) {
         follow_map(tracker, CLUSTER_GROUP_FIRST, LOG_INDEX_NOW, tracker->head.time_ms);
     }
@@ -341,6 +343,19 @@ static void check_section(struct log_tracker *tracker, size_t place, struct log_
         tracked->search.has_leader |= section->source == LOG_SOURCE_LEADER;
         break;
     case FORK_FOUND: note_fork(tracker, tracked); break;
+    }
+}
+
+static void take_checksums(struct log_tracker *tracker, struct reader *r)
+{
+    for (struct log_checksum checksum; log_checksum_read(r, &checksum);) {
+        struct tracked *tracked = find_group(tracker, checksum.group);
+        if (tracked != NULL && tracked->position.index != LOG_INDEX_NOW &&
+            tracked->checksum_index < checksum.index && checksum.index <= tracked->position.index &&
+            tracked->fork.node == tracker->head.node) {
+            tracked->checksum_index = checksum.index;
+            tracker->sink.on_checksum(tracker->sink.context, &checksum);
+        }
     }
 }
 
@@ -664,6 +679,9 @@ bool log_tracker_receive(struct log_tracker *tracker, struct bytes page)
                               tracker->node_place);
             set_source(tracker, &tracker->groups[i], NODE_NONE);
         }
+    }
+    if (is_valid && tracker->gap[0] == '\0' && tracker->sink.on_checksum != NULL) {
+        take_checksums(tracker, &r);
     }
     tracker->node_place++;
     return is_valid;

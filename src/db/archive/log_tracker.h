@@ -27,6 +27,8 @@ struct log_sink {
     void (*on_entries)(void *context, const struct log_batch *batch);
     /* The first map, and the map after each change, with its time of day. May be NULL. */
     void (*on_map)(void *context, const struct cluster_map *map, uint64_t time_ms);
+    /* A result whose entry has been delivered. It may come again after a resume. May be NULL. */
+    void (*on_checksum)(void *context, const struct log_checksum *checksum);
 };
 
 struct log_tracker;

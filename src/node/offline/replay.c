@@ -53,6 +53,20 @@ static int find_or_load(struct replay *replay, group_id group, struct replay_sha
     return Q_OK;
 }
 
+/* A shard's first members are in no entry, but are part of the state that checksums cover. */
+static void set_founders(struct machine *machine, const struct cluster_members *founders)
+{
+    struct raft_configuration members = {.voter_count = founders->count};
+    for (size_t i = 0; i < founders->count; i++) {
+        size_t rank = 0;
+        for (size_t other = 0; other < founders->count; other++) {
+            rank += founders->nodes[other] < founders->nodes[i];
+        }
+        members.voters[rank] = founders->nodes[i];
+    }
+    machine_set_members(machine, &members);
+}
+
 /* Notes the shards that the map has gained, and the keyspaces that it has lost. */
 static int follow_map(struct replay *replay)
 {
@@ -69,6 +83,7 @@ static int follow_map(struct replay *replay)
         }
         if (shard->keyspace == KEYSPACE_NONE) {
             shard->keyspace = map->shards[i].keyspace;
+            set_founders(&shard->machine, &map->shards[i].first);
             shard->index = map->shards[i].index;
             shard->since_version = replay->map_version == 0 ? 0 : map->version;
             shard->is_ignored = cluster_shard_is_leaderless(map, &map->shards[i]) ||
@@ -118,6 +133,23 @@ static int apply(struct replay *replay, struct replay_shard *shard, const struct
     return err == Q_OK && shard == replay->root ? follow_map(replay) : err;
 }
 
+static int pass_stops(struct replay *replay,
+                      struct replay_shard *shard,
+                      const struct raft_entry *entry)
+{
+    int err = Q_OK;
+    while (err == Q_OK && shard->stop_count > 0 &&
+           shard->stops[shard->stop_count - 1].index == shard->machine.meta.applied_index) {
+        const struct replay_stop stop = {.machine = &shard->machine,
+                                         .entry = entry,
+                                         .command_count = shard->command_count,
+                                         .tag = shard->stops[--shard->stop_count].tag};
+        err = machine_commit(&shard->machine);
+        err = err == Q_OK ? replay->options.on_stop(replay->options.context, &stop) : err;
+    }
+    return err;
+}
+
 /* Q_EAGAIN if the first entry of the queue must wait. */
 static int apply_first(struct replay *replay, struct replay_shard *shard)
 {
@@ -137,7 +169,10 @@ static int apply_first(struct replay *replay, struct replay_shard *shard)
         }
         return Q_EAGAIN;
     }
+    shard->command_count +=
+        entry.kind == RAFT_ENTRY_COMMAND && request_peek_op(entry.payload) != OP_CHECKSUM;
     err = apply(replay, shard, &entry);
+    err = err == Q_OK ? pass_stops(replay, shard, &entry) : err;
     return err == Q_OK ? replay_queue_trim(&shard->queue) : err;
 }
 
@@ -284,6 +319,7 @@ void replay_free(struct replay *replay)
     for (size_t i = 0; i < replay->shard_count; i++) {
         machine_deinit(&replay->shards[i]->machine);
         replay_queue_deinit(&replay->shards[i]->queue);
+        heap_free(replay->shards[i]->stops);
         heap_free(replay->shards[i]);
     }
     heap_free(replay->shards);
@@ -299,6 +335,22 @@ void replay_free(struct replay *replay)
 const char *replay_error(const struct replay *replay)
 {
     return replay->error;
+}
+
+int replay_add_stop(struct replay *replay, group_id group, raft_index index, size_t tag)
+{
+    struct replay_shard *shard = NULL;
+    const int err = find_or_load(replay, group, &shard);
+    if (err != Q_OK || index <= shard->machine.meta.applied_index) {
+        return err;
+    }
+    shard->stops = heap_realloc(shard->stops, (shard->stop_count + 1) * sizeof *shard->stops);
+    size_t place = shard->stop_count++;
+    for (; place > 0 && shard->stops[place - 1].index < index; place--) {
+        shard->stops[place] = shard->stops[place - 1];
+    }
+    shard->stops[place] = (struct pending_stop){index, tag};
+    return Q_OK;
 }
 
 int replay_add(struct replay *replay,
@@ -373,6 +425,7 @@ bool replay_next_shard(const struct replay *replay,
                 .group = shard->machine.group,
                 .index = shard->queue.first - 1,
                 .time_ms = machine_ms(&shard->machine),
+                .command_count = shard->command_count,
                 .is_rolled_forward = shard->machine.meta.applied_index >= shard->queue.first};
             return true;
         }

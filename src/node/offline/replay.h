@@ -15,12 +15,23 @@
 
 #define REPLAY_ALL_TIMES UINT64_MAX
 
+/* A shard right after an entry that replay_add_stop has named. Borrowed during the call. */
+struct replay_stop {
+    const struct machine *machine; /* Its engine has the state. */
+    const struct raft_entry *entry;
+    uint64_t command_count; /* As in replay_position. */
+    size_t tag;
+};
+
 struct replay_options {
     struct engine *engine; /* Borrowed. */
     uint64_t until_ms;     /* Entries with a later shard time are left out. */
     keyspace_id keyspace;  /* The only one to replay; KEYSPACE_NONE = all. */
     size_t queue_size_max; /* Bytes of waiting entries in memory; more go to the engine. */
     uint32_t purge_max;    /* As the nodes had it (struct machine). */
+    /* Called at each stop. Any result but Q_OK ends the replay, which returns it. */
+    int (*on_stop)(void *context, const struct replay_stop *stop);
+    void *context;
 };
 
 struct replay;
@@ -30,6 +41,10 @@ struct replay *replay_new(const struct replay_options *options);
 void replay_free(struct replay *replay);
 /* Describes the last error. Empty if it was the engine's. */
 const char *replay_error(const struct replay *replay);
+
+/* Asks for a call of on_stop if that entry is applied. Stops are added before any entry, in any
+ * order. Q_OK or the engine's error. */
+int replay_add_stop(struct replay *replay, group_id group, raft_index index, size_t tag);
 
 /* Copies a shard's next entry, and ignores one that it has had. Q_ECORRUPT if entries are missing
  * or out of order, Q_EPROTO if one cannot be decoded, or the engine's error. */
@@ -54,6 +69,7 @@ struct replay_position {
     group_id group;
     raft_index index;
     uint64_t time_ms;
+    uint64_t command_count; /* Commands that were applied to the base, without checksum entries. */
     bool is_rolled_forward; /* replay_finish has completed a transaction here, after `index`. */
 };
 /* The shards of a Raft keyspace, from *at = 0 on; false after the last. Around a reshard these are

@@ -6,6 +6,11 @@
 #include "node/offline/replay.h"
 #include "node/offline/replay_queue.h"
 
+struct pending_stop {
+    raft_index index;
+    size_t tag;
+};
+
 struct replay_shard {
     struct hash_entry link;
     struct list waiting_link; /* In replay->waiting while its queue has entries. */
@@ -15,6 +20,9 @@ struct replay_shard {
     /* Entries up to this one are within the time limit, whatever their stamps say: a rewind has
      * shown that the clock was ahead. */
     raft_index rewind_index;
+    uint64_t command_count;
+    struct pending_stop *stops; /* Owned; descending, so that the last is the next. */
+    size_t stop_count;
     /* From the first map that had it. */
     keyspace_id keyspace; /* KEYSPACE_NONE until then. */
     uint16_t index;

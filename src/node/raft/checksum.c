@@ -2,17 +2,20 @@
 #include "node/raft/checksum.h"
 
 #include "base/check.h"
-#include "base/hash.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "node/background/bulk_scan.h"
 #include "node/context/context.h"
 #include "node/context/payload.h"
+#include "node/links/upgrade.h"
+#include "node/raft/archive_holds.h"
+#include "node/raft/checksum_rows.h"
 #include "node/raft/groups.h"
 #include "node/raft/liveness.h"
 #include "node/raft/private.h"
 #include "node/raft/replica.h"
 #include "node/raft/shard_clock.h"
+#include "store/wal_history.h"
 
 /* Steps that may wait for their turn on a node; each holds a snapshot, hence what the engine would
  * otherwise throw away. */
@@ -22,8 +25,6 @@
 /* A round that is made again because somebody took no part in it waits for twice as long each time,
  * up to so many times. */
 #define REPEATS_MAX 10
-/* What a row costs beside its bytes. */
-#define ROW_COST 16
 /* A node proposes one step in this part of the interval, so that many groups do not come at once.
  */
 #define SPACING_PART 60
@@ -123,45 +124,21 @@ static void hash_row(struct checksumming *step, struct bytes key, struct bytes v
 {
     Q_CHECK(key.size > 4);
     const struct bytes inner = bytes_of(key.data + 4, key.size - 4);
-    step->hash = hash_bytes_seeded(inner, step->hash);
-    step->hash = hash_bytes_seeded(value, step->hash);
-    step->bytes_left -= (int64_t)(inner.size + value.size + ROW_COST);
+    step->bytes_left -= (int64_t)checksum_rows_add(&step->hash, inner, value);
     if (step->bytes_left <= 0) {
         buf_clear(&step->last);
         buf_append(&step->last, inner);
     }
 }
 
-/* Hashes META, which belongs to each step, and finds the first row. Q_OK or the engine's error. */
-static int open_rows(struct checksumming *step, struct engine *view)
-{
-    struct storage_key from;
-    struct storage_key to;
-    storage_key_meta(&from, step->group);
-    struct engine_value meta;
-    const int err = engine_get(view, storage_key_bytes(&from), &meta);
-    if (err != Q_OK) {
-        return err;
-    }
-    step->hash = hash_bytes(meta.bytes);
-    engine_value_release(view, &meta);
-    storage_key_space(&from, step->group, SPACE_META);
-    storage_key_space(&to, step->group, SPACE_END);
-    const struct bytes start = buf_bytes(&step->last); /* A storage key without its group. */
-    if (start.size > 0) {
-        memcpy(from.data + 4, start.data, start.size);
-        from.size = 4 + start.size;
-    }
-    step->iterator =
-        view->ops->iterator_new(view, NULL, storage_key_bytes(&from), storage_key_bytes(&to));
-    return Q_OK;
-}
-
 static int hash_slice(void *owner, struct engine *view)
 {
     struct checksumming *step = owner;
     const struct engine_ops *ops = view->ops;
-    const int err = step->iterator == NULL ? open_rows(step, view) : Q_OK;
+    const int err = step->iterator == NULL
+                        ? checksum_rows_open(view, step->group, buf_bytes(&step->last), &step->hash,
+                                             &step->iterator)
+                        : Q_OK;
     while (err == Q_OK && step->bytes_left > 0 && !bulk_scan_is_full(step->scan)) {
         if (!ops->iterator_next(step->iterator)) {
             step->is_at_end = true;
@@ -243,11 +220,18 @@ void checksum_applied(struct replica *replica, raft_index index, const struct ra
 
 /* ---- proposing ---- */
 
+/* A single replica has no peer to be compared with, but a restore of its archive is one. */
+static bool is_archived(const struct replica *replica)
+{
+    return archive_holds_index(replica->groups, replica->group) != WAL_INDEX_NONE &&
+           node_has_version(replica->ctx, CLUSTER_VERSION_5);
+}
+
 static bool may_propose(const struct replica *replica)
 {
     const struct raft *raft = &replica->raft;
     return raft->role == RAFT_LEADER && raft->transfer_target == NODE_NONE &&
-           raft->progress_count > 1;
+           (raft->progress_count > 1 || is_archived(replica));
 }
 
 void checksum_propose(struct replica *replica)

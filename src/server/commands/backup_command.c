@@ -11,6 +11,7 @@
 #include "server/commands/commands.h"
 #include "server/commands/storage_options.h"
 #include "server/restore_at/restore_at.h"
+#include "server/restore_at/source_report.h"
 
 static const struct option_spec backup_specs[] = {
     SUBCOMMAND_OPTIONS,
@@ -38,6 +39,10 @@ static const struct option_spec restore_specs[] = {
      "if the time cannot be restored, restore the nearest earlier one", 0, 0, NULL},
     {"shift-deadlines", OPTION_SWITCH, false, "false",
      "give expiring keys and fields the time to live that they had at the restored time", 0, 0,
+     NULL},
+    {"ignore-mismatch", OPTION_SWITCH, false, "false",
+     "restore an archive although its replay differs from the source's checksums", 0, 0, NULL},
+    {"metrics-file", OPTION_PATH, false, "", "write the outcome to this file, for Prometheus", 0, 0,
      NULL},
     {"scratch-dir", OPTION_PATH, false, "",
      "where an archive is replayed (default: $TMPDIR, or /var/tmp)", 0, 0, NULL},
@@ -219,7 +224,8 @@ static const char *scratch_parent(const struct options *options)
 /* From an archive or a backup. */
 static enum cli_exit restore_any(const struct options *options,
                                  const struct restore_request *request,
-                                 uint64_t at_ms)
+                                 uint64_t at_ms,
+                                 double *out_share)
 {
     char error[OBJECT_ERROR_SIZE];
     struct object_store *store =
@@ -233,7 +239,9 @@ static enum cli_exit restore_any(const struct options *options,
         .at_ms = at_ms,
         .span = has_span ? options_number(options, "span") : ARCHIVE_ANY_SPAN,
         .allows_earlier = options_switch(options, "allow-earlier"),
-        .scratch_parent = scratch_parent(options)};
+        .ignores_mismatch = options_switch(options, "ignore-mismatch"),
+        .scratch_parent = scratch_parent(options),
+        .out_share = out_share};
     bool is_base = false;
     enum cli_exit code =
         strcmp(options_origin(options, "at"), "default") != 0 || has_span || archive_exists(store)
@@ -280,7 +288,12 @@ static enum cli_exit run_restore(const struct options *options, const struct clu
         cluster_complain(client, "%s", mistake);
         return CLI_USAGE;
     }
-    return restore_any(options, &request, at_ms);
+    double share = 0;
+    const enum cli_exit code = restore_any(options, &request, at_ms, &share);
+    const char *metrics = text_or_null(options, "metrics-file");
+    return metrics == NULL || source_report_metrics(client, metrics, code == CLI_OK, share)
+               ? code
+               : CLI_ERROR;
 }
 
 int backup_main(int argc, char *const *argv, char *const *environment)

@@ -144,7 +144,8 @@ static bool clock_was_ahead(struct archive_cursor *cursor,
            archive_cursor_next(cursor, &item) == Q_OK && item.kind != ARCHIVE_END) {
         if (item.kind == ARCHIVE_WATERMARK) {
             watermark_ms = item.time_ms;
-        } else if (item.entry.read_at_ms + CLOCK_ERROR_MS_MAX < served_ms) {
+        } else if (item.kind == ARCHIVE_ENTRY &&
+                   item.entry.read_at_ms + CLOCK_ERROR_MS_MAX < served_ms) {
             return true;
         }
     }
@@ -171,7 +172,7 @@ static bool read_log(struct archive_replay *run, struct archive_cursor *cursor)
             }
         } else if (item.kind == ARCHIVE_END) {
             return true;
-        } else if (item.time_ms > run->until_ms) {
+        } else if (item.kind == ARCHIVE_WATERMARK && item.time_ms > run->until_ms) {
             run->was_clock_ahead = clock_was_ahead(cursor, served_ms, item.time_ms);
             return true;
         } else if (from_ms < item.time_ms && item.time_ms <= to_ms) {
@@ -204,13 +205,18 @@ bool archive_replay_run(struct archive_replay *run, keyspace_id keyspace)
         return false;
     }
     struct engine *engine = run->scratch.engine;
+    run->check = source_check_new(run->archive, run->plan, run->until_ms);
     run->replay = replay_new(&(struct replay_options){.engine = engine,
                                                       .until_ms = run->until_ms,
                                                       .keyspace = keyspace,
-                                                      .queue_size_max = QUEUE_SIZE_MAX});
+                                                      .queue_size_max = QUEUE_SIZE_MAX,
+                                                      .on_stop = source_check_stop,
+                                                      .context = run->check});
     /* Writing out the cache finds a full disk before the cluster is changed. */
-    return (run->archive == NULL || replay_log(run)) &&
+    return check_replay(run, source_check_add_stops(run->check, run->replay)) &&
+           (run->archive == NULL || replay_log(run)) &&
            check_replay(run, replay_finish(run->replay)) &&
+           check_replay(run, source_check_finish(run->check, run->replay, &run->compared)) &&
            check_replay(run, scratch_engine_shrink(&run->scratch));
 }
 
@@ -223,5 +229,7 @@ void archive_replay_deinit(struct archive_replay *run)
 {
     replay_free(run->replay);
     run->replay = NULL;
+    source_check_free(run->check);
+    run->check = NULL;
     scratch_engine_close(&run->scratch);
 }

@@ -8,6 +8,7 @@
 #include "node/offline/replay.h"
 #include "server/restore_at/scratch_engine.h"
 #include "server/restore_at/scratch_space.h"
+#include "server/restore_at/source_check.h"
 
 #include <jansson.h>
 
@@ -31,6 +32,8 @@ struct archive_replay {
     /* Out. */
     struct scratch_engine scratch;
     struct replay *replay;
+    struct source_check *check;
+    struct source_result compared;
     bool was_clock_ahead; /* At the limit, so that earlier writes have later times. */
     char error[ARCHIVE_ERROR_SIZE];
     enum failed_part failed_part;

@@ -9,6 +9,7 @@
 #include "server/allocator.h"
 #include "server/restore_at/fallback.h"
 #include "server/restore_at/root_manifest.h"
+#include "server/restore_at/source_report.h"
 
 #define MEMORY_BUDGET ((uint64_t)256 * 1024 * 1024)
 
@@ -252,6 +253,50 @@ static bool replay_plan(struct archive_restore *restore)
     return open_base(restore, plan->base, &restore->base) && replay_wanted(restore);
 }
 
+/* Whether the last replay may be used. */
+static bool accept_comparison(struct archive_restore *restore)
+{
+    struct archive_replay *run = &restore->run;
+    const char *mismatch = source_check_mismatch(run->check);
+    if (mismatch == NULL) {
+        return true;
+    }
+    if (restore->fallback.options->ignores_mismatch) {
+        cluster_complain(run->client, "warning: %s", mismatch);
+        return true;
+    }
+    (void)snprintf(run->error, sizeof run->error,
+                   "%s. Choose a time after a later base, or accept this with --ignore-mismatch",
+                   mismatch);
+    return false;
+}
+
+/* Replays the previous base up to the plan's, which is compared with the result. An older base
+ * that cannot be read is left to `backup --verify`, since the plan does not need it. */
+static bool rehearse_previous_base(struct archive_restore *restore,
+                                   struct source_result *out_result)
+{
+    struct archive_replay *run = &restore->run;
+    const struct archive_plan *plan = &restore->fallback.plan;
+    const struct archive_query query = {plan->base_ms, plan->span, plan->base_number};
+    struct archive_plan older;
+    if (archive_plan_query(run->archive, &query, &older) != Q_OK) {
+        return true;
+    }
+    run->plan = &older;
+    run->until_ms = older.at_ms;
+    const bool is_replayed =
+        open_base(restore, older.base, &restore->base) && replay_wanted(restore);
+    run->plan = plan;
+    if (!is_replayed) {
+        cluster_complain(run->client, "warning: %s is not compared with the log before it: %s",
+                         plan->base, run->error);
+        return true;
+    }
+    *out_result = run->compared;
+    return accept_comparison(restore);
+}
+
 static void describe_source(struct archive_restore *restore, bool is_earlier)
 {
     const struct archive_plan *plan = &restore->fallback.plan;
@@ -282,9 +327,16 @@ static bool prepare_archive(struct archive_restore *restore)
         cluster_complain(run->client, "warning: %s", archive_end_warning(run->archive));
     }
     bool has_plan = fallback_begin(fallback);
+    struct source_result previous = {0};
+    has_plan =
+        has_plan && (!restore->request->verify_only || rehearse_previous_base(restore, &previous));
     while (has_plan && !replay_plan(restore)) {
         has_plan = fallback_next(fallback);
     }
+    has_plan = has_plan && accept_comparison(restore);
+    run->compared.checksum_count += previous.checksum_count;
+    run->compared.base_shard_count += previous.base_shard_count;
+    run->compared.mismatch_count += previous.mismatch_count;
     const uint64_t leaderless_ms = fallback->plan.leaderless_ms;
     while (has_plan && !open_leaderless(restore)) {
         has_plan = fallback_next_leaderless(fallback);
@@ -339,7 +391,13 @@ static enum cli_exit restore_replayed(const struct restore_request *request,
     enum cli_exit code = CLI_ERROR;
     if (store != NULL ? prepare_archive(&restore) : prepare_base(&restore)) {
         add_shards(&restore);
+        (void)json_object_set_new(restore.source.report, "compared",
+                                  source_report_json(&restore.run.compared));
         code = restore_from(request, &restore.source);
+        *options->out_share = restore.run.compared.share;
+        if (code == CLI_OK && store != NULL && !request->only_users) {
+            source_report_print(&request->client, &restore.run.compared);
+        }
     } else {
         cluster_complain(&request->client, "%s. Nothing was changed", restore.run.error);
     }

@@ -6,10 +6,12 @@
 #include "cli/backup/restore.h"
 
 struct restore_at_options {
-    uint64_t at_ms;      /* May be ARCHIVE_LATEST. */
-    uint64_t span;       /* May be ARCHIVE_ANY_SPAN. */
-    bool allows_earlier; /* If that time cannot be restored, the nearest earlier one is. */
+    uint64_t at_ms;        /* May be ARCHIVE_LATEST. */
+    uint64_t span;         /* May be ARCHIVE_ANY_SPAN. */
+    bool allows_earlier;   /* If that time cannot be restored, the nearest earlier one is. */
+    bool ignores_mismatch; /* A replay that differs from its source is restored with a warning. */
     const char *scratch_parent;
+    double *out_share; /* Gets the share that was compared with the source. */
 };
 
 /* `store` holds an archive. */

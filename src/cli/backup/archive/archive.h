@@ -85,6 +85,9 @@ enum archive_item_kind {
      * come in no particular order. */
     ARCHIVE_ENTRY,
     ARCHIVE_WATERMARK, /* Every write that was acknowledged before `time_ms` has come. */
+    /* The replicas of `entry.shard` have computed `hash` for the earlier checksum entry at
+     * `entry.index`. Only in format 2. */
+    ARCHIVE_CHECKSUM,
     ARCHIVE_END
 };
 
@@ -93,6 +96,7 @@ struct archive_item {
     enum archive_item_kind kind;
     struct archive_entry entry;
     uint64_t time_ms;
+    uint64_t hash;
 };
 
 /* Reads the log from the plan's base on, also beyond its time. Several cursors may be open, and

@@ -94,6 +94,18 @@ static void on_entries(void *context, const struct log_batch *batch)
     archiver->changed_at_ms = clock_monotonic_ms();
 }
 
+static void on_checksum(void *context, const struct log_checksum *checksum)
+{
+    struct archiver *archiver = context;
+    if (archiver->catalog->format >= 2) {
+        segment_write(
+            &archiver->writer.segment,
+            &(struct archive_item){.kind = ARCHIVE_CHECKSUM,
+                                   .entry = {.shard = checksum->group, .index = checksum->index},
+                                   .hash = checksum->hash});
+    }
+}
+
 static void on_map(void *context, const struct cluster_map *map, uint64_t time_ms)
 {
     struct archiver *archiver = context;
@@ -113,7 +125,10 @@ static void on_map(void *context, const struct cluster_map *map, uint64_t time_m
 void archiver_start_tracker(struct archiver *archiver)
 {
     const struct catalog *catalog = archiver->catalog;
-    const struct log_sink sink = {.context = archiver, .on_entries = on_entries, .on_map = on_map};
+    const struct log_sink sink = {.context = archiver,
+                                  .on_entries = on_entries,
+                                  .on_map = on_map,
+                                  .on_checksum = on_checksum};
     archiver->tracker =
         buf_size(&catalog->positions) == 0
             ? log_tracker_new(&sink)

@@ -3,8 +3,9 @@
 #include "base/check.h"
 #include "cli/backup/leb128.h"
 
-/* An item begins with a tag: 0, or the entry's kind and whether its position follows. */
+/* An item begins with a tag: its own, or the entry's kind and whether its position follows. */
 #define TAG_WATERMARK    0U
+#define TAG_CHECKSUM     0x7EU
 #define TAG_HAS_POSITION 0x80U
 #define KIND_MAX         4U
 
@@ -41,6 +42,13 @@ void segment_write(struct segment_writer *writer, const struct archive_item *ite
         return;
     }
     const struct archive_entry *entry = &item->entry;
+    if (item->kind == ARCHIVE_CHECKSUM) {
+        buf_append_uint(out, TAG_CHECKSUM, 1);
+        buf_append_uint(out, entry->shard, 4);
+        buf_append_uint(out, entry->index, 8);
+        buf_append_uint(out, item->hash, 8);
+        return;
+    }
     Q_CHECK(item->kind == ARCHIVE_ENTRY && entry->kind > 0 && entry->kind <= KIND_MAX);
     const bool follows = entry->shard == last->shard && entry->index == last->index + 1 &&
                          entry->term == last->term && entry->read_at_ms == last->read_at_ms;
@@ -69,6 +77,12 @@ bool segment_read(struct segment_reader *reader, struct archive_item *out_item)
     if (tag == TAG_WATERMARK) {
         *out_item = (struct archive_item){.kind = ARCHIVE_WATERMARK,
                                           .time_ms = read_difference(r, entry->read_at_ms)};
+        return !r->failed;
+    }
+    if (tag == TAG_CHECKSUM) {
+        *out_item = (struct archive_item){.kind = ARCHIVE_CHECKSUM, .entry.shard = read_u32(r)};
+        out_item->entry.index = read_u64(r);
+        out_item->hash = read_u64(r);
         return !r->failed;
     }
     uint64_t shard = entry->shard;

@@ -1,4 +1,5 @@
-/* The body of a log segment: entries of any groups, and watermarks (docs/formats/archive.md).
+/* The body of a log segment: entries of any groups, watermarks and checksums
+ * (docs/formats/archive.md).
  *
  * An entry is stored as its difference to the one before, so that most take three to five bytes
  * besides their payload. */
@@ -15,7 +16,7 @@ struct segment_writer {
     struct archive_entry last;
 };
 
-/* `item` is an entry or a watermark. */
+/* `item` is not ARCHIVE_END. */
 void segment_write(struct segment_writer *writer, const struct archive_item *item);
 
 /* Zeroed, except for `in`. */

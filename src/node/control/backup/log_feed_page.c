@@ -4,6 +4,7 @@
 #include "db/map_buf.h"
 #include "node/context/context.h"
 #include "node/control/state.h"
+#include "node/links/upgrade.h"
 #include "node/raft/groups.h"
 #include "node/raft/log_tails.h"
 
@@ -181,6 +182,23 @@ static void write_section(const struct control *control,
     log_section_write(out, &section);
 }
 
+/* Only a result that a majority shares is passed on: the leader's own state may be the wrong one.
+ */
+static void write_checksum(const struct control *control, group_id group, struct buf *out)
+{
+    const struct replica *replica = groups_replica(control->groups, group);
+    if (replica == NULL || replica->checks.comparison.index == 0) {
+        return;
+    }
+    const struct comparison *comparison = &replica->checks.comparison;
+    struct log_checksum checksum = {
+        .group = group, .index = comparison->index, .term = comparison->term};
+    if (comparison_judge(comparison, &replica->raft.configuration, &checksum.hash) ==
+        COMPARISON_DECIDED) {
+        log_checksum_write(out, &checksum);
+    }
+}
+
 void feed_page_write(const struct control *control, struct feed_page *page, struct buf *out)
 {
     const struct node_context *ctx = control->ctx;
@@ -199,4 +217,7 @@ void feed_page_write(const struct control *control, struct feed_page *page, stru
         write_section(control, page, i, &data, out);
     }
     buf_deinit(&data);
+    for (size_t i = 0; i < page->count && node_has_version(ctx, CLUSTER_VERSION_5); i++) {
+        write_checksum(control, page->items[i].position.group, out);
+    }
 }

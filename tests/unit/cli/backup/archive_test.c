@@ -26,6 +26,8 @@ static void change_item(struct prng *prng, struct archive_item *item)
     static const uint8_t noise[300] = "only the size and the start of a payload vary";
     struct archive_entry *entry = &item->entry;
     item->kind = prng_chance(prng, 1, 8) ? ARCHIVE_WATERMARK : ARCHIVE_ENTRY;
+    item->kind = prng_chance(prng, 1, 10) ? ARCHIVE_CHECKSUM : item->kind;
+    item->hash = any_number(prng);
     item->time_ms = any_number(prng);
     entry->shard = prng_chance(prng, 1, 8) ? (group_id)any_number(prng) : entry->shard;
     entry->index = prng_chance(prng, 1, 8) ? any_number(prng) : entry->index + 1;
@@ -40,6 +42,9 @@ static bool is_same_item(const struct archive_item *left, const struct archive_i
 {
     const struct archive_entry *a = &left->entry;
     const struct archive_entry *b = &right->entry;
+    if (left->kind == ARCHIVE_CHECKSUM && right->kind == ARCHIVE_CHECKSUM) {
+        return a->shard == b->shard && a->index == b->index && left->hash == right->hash;
+    }
     if (left->kind != ARCHIVE_ENTRY || right->kind != ARCHIVE_ENTRY) {
         return left->kind == right->kind && left->time_ms == right->time_ms;
     }

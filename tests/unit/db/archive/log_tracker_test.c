@@ -29,6 +29,8 @@ struct rig {
     struct script nodes[NODE_COUNT + 1];
     uint64_t now_ms;
     raft_index delivered;
+    raft_index checksum_index; /* Whose result the nodes send; 0 = none. */
+    size_t checksum_count;
     size_t served_count;   /* Entries of the shard, with those that were sent again. */
     struct buf root_entry; /* That group 0 serves, if any. */
     struct prng *damage;   /* Not NULL: pages are damaged. */
@@ -40,6 +42,13 @@ static void on_entries(void *context, const struct log_batch *batch)
     REQUIRE(rig->damage != NULL || buf_size(&rig->root_entry) > 0 ||
             (batch->group == 1 && batch->first == rig->delivered + 1));
     rig->delivered += batch->count;
+}
+
+static void on_checksum(void *context, const struct log_checksum *checksum)
+{
+    struct rig *rig = context;
+    REQUIRE(rig->damage != NULL || (checksum->index == rig->delivered && checksum->hash == 77));
+    rig->checksum_count++;
 }
 
 static struct raft_entry entry_at(const struct script *node, raft_index index)
@@ -111,6 +120,9 @@ static void write_page(struct rig *rig, node_id id, struct bytes request, struct
     if (log_positions_find(&asked, 1, &at)) {
         write_shard(rig, id, at, page);
     }
+    if (rig->checksum_index > 0) {
+        log_checksum_write(page, &(struct log_checksum){1, rig->checksum_index, 1, 77});
+    }
     if (rig->damage != NULL) {
         page->data[prng_below(rig->damage, buf_size(page))] = (uint8_t)prng_next(rig->damage);
     }
@@ -147,7 +159,8 @@ static void begin(struct rig *rig)
 {
     *rig = (struct rig){.map = map_new(), .delivered = START};
     maps_init(rig->map, NODE_COUNT, 0, 1, NODE_COUNT);
-    rig->tracker = log_tracker_new(&(struct log_sink){.context = rig, .on_entries = on_entries});
+    rig->tracker = log_tracker_new(
+        &(struct log_sink){.context = rig, .on_entries = on_entries, .on_checksum = on_checksum});
     rig->nodes[1] = (struct script){.source = LOG_SOURCE_LEADER, .committed = START};
     run(rig, 2);
     REQUIRE(is_complete(rig));
@@ -310,6 +323,16 @@ TEST(a_node_that_has_discarded_the_last_entry_still_serves_the_next)
     end(&rig);
 }
 
+TEST(the_result_of_a_checksum_is_delivered_once_and_after_its_entry)
+{
+    struct rig rig;
+    begin(&rig);
+    rig.checksum_index = rig.nodes[1].committed = START + 5;
+    run(&rig, 20);
+    EXPECT(rig.checksum_count == 1);
+    end(&rig);
+}
+
 TEST(an_unknown_change_of_the_map_needs_a_newer_release)
 {
     struct rig rig;
@@ -403,6 +426,7 @@ TEST(damaged_pages_leave_the_requests_well_formed)
         prng_init(&prng, seed);
         begin(&rig);
         rig.damage = &prng;
+        rig.checksum_index = START + 5;
         rig.nodes[1].committed = 100;
         run(&rig, 20);
         EXPECT(rig.delivered <= START + 20 * NODE_COUNT);
@@ -418,6 +442,7 @@ TEST_MAIN(CASE(a_follower_serves_what_the_leader_lacks_but_gives_no_watermark),
           CASE(a_resumed_tracker_finds_a_fork_by_its_last_entry_or_by_the_time_of_its_base),
           CASE(neither_an_idle_shard_nor_a_backlog_is_read_twice),
           CASE(a_node_that_has_discarded_the_last_entry_still_serves_the_next),
+          CASE(the_result_of_a_checksum_is_delivered_once_and_after_its_entry),
           CASE(an_unknown_change_of_the_map_needs_a_newer_release),
           CASE(a_removed_shard_ends_with_the_longest_log_of_a_majority),
           CASE(empty_logs_end_a_removed_shard_only_as_a_majority),

@@ -1,0 +1,339 @@
+#include "server/restore_at/source_check.h"
+
+#include "base/err.h"
+#include "base/os/heap.h"
+#include "cli/backup/archive/bases.h"
+#include "cli/backup/archive/objects.h"
+#include "cli/cluster_client.h"
+#include "core/hlc/hlc.h"
+#include "node/offline/replay_checksum.h"
+#include "server/restore_at/shard_rows.h"
+
+#include <inttypes.h>
+
+/* A result is archived a little later than its entry. */
+#define RESULT_DELAY_MS 10000
+
+/* What a shard is compared with at one entry. */
+struct reference {
+    raft_index index;
+    uint64_t hash;  /* Of a checksum, ... */
+    uint64_t round; /* ... and the number of its round, from 1. */
+    uint64_t base;  /* Of a base: its number, ... */
+    json_t *data;   /* ... and the shard in its manifest. Owned; NULL for a checksum. */
+};
+
+struct compared_shard {
+    group_id group;
+    struct reference *references; /* Owned. */
+    size_t reference_count;
+    /* While the log is read: the last checksum entry, and its round. */
+    raft_index step_index;
+    uint64_t step_round;
+    bool has_step_in_limit;
+    /* While it is replayed. */
+    uint64_t round;
+    uint64_t round_size;    /* Bytes that have matched in that round. */
+    uint64_t matched_size;  /* The most that have in one round, or in one base. */
+    uint64_t command_count; /* At the last match, ... */
+    uint64_t base_count;    /* ... and at the last match with a base. */
+    bool differs;
+};
+
+struct source_check {
+    struct archive *archive;
+    struct compared_shard *shards; /* Owned; ascending. */
+    size_t shard_count;
+    struct source_result result;
+    char mismatch[400];
+};
+
+/* Adds the shard if it is new, which moves the others. */
+static struct compared_shard *shard_of(struct source_check *check, group_id group)
+{
+    size_t low = 0;
+    for (size_t high = check->shard_count; low < high;) {
+        const size_t middle = low + (high - low) / 2;
+        if (check->shards[middle].group < group) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    if (low == check->shard_count || check->shards[low].group != group) {
+        check->shards =
+            heap_realloc(check->shards, (check->shard_count + 1) * sizeof *check->shards);
+        memmove(&check->shards[low + 1], &check->shards[low],
+                (check->shard_count++ - low) * sizeof *check->shards);
+        check->shards[low] = (struct compared_shard){.group = group, .step_round = 1};
+    }
+    return &check->shards[low];
+}
+
+static void add_reference(struct compared_shard *shard, struct reference reference)
+{
+    shard->references =
+        heap_realloc(shard->references, (shard->reference_count + 1) * sizeof reference);
+    shard->references[shard->reference_count++] = reference;
+}
+
+/* ---- choosing what to compare ---- */
+
+/* An archiver that lags delivers entries far beyond the limit before the watermark that says so. */
+static void note_entry(struct source_check *check,
+                       const struct archive_entry *archived,
+                       uint64_t until_ms)
+{
+    const struct raft_entry entry = {.kind = (enum raft_entry_kind)archived->kind,
+                                     .payload = archived->payload};
+    bool begins_round = false;
+    if (!replay_checksum_is_step(&entry, &begins_round)) {
+        return;
+    }
+    struct compared_shard *shard = shard_of(check, archived->shard);
+    const bool is_in_limit = hlc_to_ms(archived->hlc) <= until_ms;
+    if (is_in_limit || !shard->has_step_in_limit) {
+        shard->has_step_in_limit = is_in_limit;
+        shard->step_index = archived->index;
+        shard->step_round += begins_round;
+    }
+}
+
+/* Keeps the last two rounds, because the last may be incomplete. They show any earlier difference
+ * that still matters, and hashing costs at most twice the data however long the log is. */
+static void note_result(struct source_check *check, const struct archive_item *item)
+{
+    struct compared_shard *shard = shard_of(check, item->entry.shard);
+    if (item->entry.index != shard->step_index) {
+        return;
+    }
+    const size_t count = shard->reference_count;
+    if (count > 0 && shard->references[count - 1].round != shard->step_round) {
+        size_t first = 0;
+        while (shard->references[first].round != shard->references[count - 1].round) {
+            first++;
+        }
+        shard->reference_count -= first;
+        memmove(shard->references, &shard->references[first],
+                shard->reference_count * sizeof *shard->references);
+    }
+    add_reference(shard, (struct reference){.index = shard->step_index,
+                                            .hash = item->hash,
+                                            .round = shard->step_round});
+    shard->step_index = 0;
+}
+
+static void choose_checksums(struct source_check *check,
+                             const struct archive_plan *plan,
+                             uint64_t until_ms)
+{
+    struct archive_cursor *cursor = archive_cursor_new(check->archive, plan);
+    struct archive_item item;
+    uint64_t watermark_ms = 0;
+    while ((watermark_ms <= until_ms || watermark_ms - until_ms < RESULT_DELAY_MS) &&
+           archive_cursor_next(cursor, &item) == Q_OK && item.kind != ARCHIVE_END) {
+        if (item.kind == ARCHIVE_WATERMARK) {
+            watermark_ms = item.time_ms;
+        } else if (item.kind == ARCHIVE_CHECKSUM) {
+            note_result(check, &item);
+        } else if (watermark_ms <= until_ms) {
+            note_entry(check, &item.entry, until_ms);
+        }
+    }
+    archive_cursor_free(cursor);
+}
+
+static void choose_base(struct source_check *check, uint64_t number)
+{
+    char folder[ARCHIVE_FOLDER_SIZE];
+    json_t *manifest = NULL;
+    if (archive_load_manifest(check->archive, archive_base_folder(number, folder), &manifest) !=
+        Q_OK) {
+        return;
+    }
+    json_t *entries = manifest_entries(manifest);
+    for (size_t i = 0; i < json_array_size(entries); i++) {
+        json_t *data = json_array_get(entries, i);
+        if (cluster_truth(data, "rows")) {
+            add_reference(shard_of(check, (group_id)cluster_number(data, "shard")),
+                          (struct reference){.index = (raft_index)cluster_number(data, "log_index"),
+                                             .base = number,
+                                             .data = json_incref(data)});
+        }
+    }
+    json_decref(entries);
+    json_decref(manifest);
+}
+
+/* ---- comparing ---- */
+
+static void note_mismatch(struct source_check *check,
+                          struct compared_shard *shard,
+                          const struct replay_stop *stop,
+                          const char *other)
+{
+    char time[ARCHIVE_TIME_SIZE];
+    shard->differs = true;
+    if (check->result.mismatch_count++ == 0) {
+        (void)snprintf(check->mismatch, sizeof check->mismatch,
+                       "the replay of shard %u differs from %s at log entry %" PRIu64
+                       ", of %s: the archive has entries of another history, or data was damaged "
+                       "on a node or in this replay",
+                       shard->group, other, stop->machine->meta.applied_index,
+                       archive_time_text(machine_ms(stop->machine), time));
+    }
+}
+
+static void note_match(struct compared_shard *shard, const struct replay_stop *stop, uint64_t size)
+{
+    shard->matched_size = size > shard->matched_size ? size : shard->matched_size;
+    shard->command_count = stop->command_count;
+}
+
+static int compare_checksum(struct source_check *check,
+                            struct compared_shard *shard,
+                            const struct replay_stop *stop)
+{
+    const struct reference *reference = &shard->references[stop->tag];
+    struct replay_checksum checksum;
+    const int err = replay_checksum_step(stop, &checksum);
+    if (err != Q_OK) {
+        return err;
+    }
+    if (checksum.hash != reference->hash) {
+        note_mismatch(check, shard, stop, "the cluster's checksum");
+        return Q_OK;
+    }
+    shard->round_size = (shard->round == reference->round ? shard->round_size : 0) + checksum.size;
+    shard->round = reference->round;
+    check->result.checksum_count++;
+    note_match(shard, stop, shard->round_size);
+    return Q_OK;
+}
+
+static int compare_base(struct source_check *check,
+                        struct compared_shard *shard,
+                        const struct replay_stop *stop)
+{
+    const struct reference *reference = &shard->references[stop->tag];
+    char folder[ARCHIVE_FOLDER_SIZE];
+    struct object_store *base =
+        object_store_at(check->archive->store, archive_base_folder(reference->base, folder));
+    enum rows_verdict verdict = ROWS_UNREADABLE;
+    uint64_t size = 0;
+    const int err = shard_rows_compare(stop->machine, base, reference->data, &verdict, &size);
+    object_store_close(base);
+    if (err == Q_OK && verdict == ROWS_DIFFER) {
+        note_mismatch(check, shard, stop, folder);
+    } else if (err == Q_OK && verdict == ROWS_EQUAL) {
+        check->result.base_shard_count++;
+        shard->base_count = stop->command_count;
+        note_match(shard, stop, size);
+    }
+    return err;
+}
+
+/* A shard that has had no command since a base has the cluster's own rows. */
+static uint64_t compared_size(const struct compared_shard *shard,
+                              const struct replay_position *position,
+                              uint64_t size)
+{
+    if (shard->differs) {
+        return 0;
+    }
+    return position->command_count == shard->base_count || shard->matched_size > size
+               ? size
+               : shard->matched_size;
+}
+
+/* ---- the interface ---- */
+
+struct source_check *source_check_new(struct archive *archive,
+                                      const struct archive_plan *plan,
+                                      uint64_t until_ms)
+{
+    struct source_check *check = heap_alloc(sizeof *check);
+    check->archive = archive;
+    if (archive == NULL) {
+        return check;
+    }
+    if (archive->catalog.format >= 2) {
+        choose_checksums(check, plan, until_ms);
+    }
+    for (size_t i = 0; i < archive->catalog.base_count; i++) {
+        const struct catalog_base *base = &archive->catalog.bases[i];
+        if (base->is_full && base->span == plan->span && base->number > plan->base_number &&
+            base->time_ms <= until_ms) {
+            choose_base(check, base->number);
+        }
+    }
+    return check;
+}
+
+void source_check_free(struct source_check *check)
+{
+    if (check == NULL) {
+        return;
+    }
+    for (size_t i = 0; i < check->shard_count; i++) {
+        for (size_t j = 0; j < check->shards[i].reference_count; j++) {
+            json_decref(check->shards[i].references[j].data);
+        }
+        heap_free(check->shards[i].references);
+    }
+    heap_free(check->shards);
+    heap_free(check);
+}
+
+int source_check_add_stops(const struct source_check *check, struct replay *replay)
+{
+    int err = Q_OK;
+    for (size_t i = 0; i < check->shard_count; i++) {
+        const struct compared_shard *shard = &check->shards[i];
+        for (size_t j = 0; err == Q_OK && j < shard->reference_count; j++) {
+            err = replay_add_stop(replay, shard->group, shard->references[j].index, j);
+        }
+    }
+    return err;
+}
+
+int source_check_stop(void *context, const struct replay_stop *stop)
+{
+    struct source_check *check = context;
+    struct compared_shard *shard = shard_of(check, stop->machine->group);
+    return shard->references[stop->tag].data != NULL ? compare_base(check, shard, stop)
+                                                     : compare_checksum(check, shard, stop);
+}
+
+int source_check_finish(struct source_check *check,
+                        struct replay *replay,
+                        struct source_result *out_result)
+{
+    const struct machine *root = replay_root(replay);
+    struct source_result result = check->result;
+    uint64_t total = 0;
+    uint64_t compared = 0;
+    for (size_t i = 0; i < root->map->keyspace_count; i++) {
+        struct replay_position position;
+        for (size_t at = 0;
+             replay_next_shard(replay, root->map->keyspaces[i].id, &at, &position);) {
+            const struct compared_shard *shard = shard_of(check, position.group);
+            uint64_t size = 0;
+            const int err = shard_rows_size(root->engine, position.group, &size);
+            if (err != Q_OK) {
+                return err;
+            }
+            total += size;
+            compared += compared_size(shard, &position, size);
+            result.later_count += position.command_count - shard->command_count;
+        }
+    }
+    result.share = total > 0 ? (double)compared / (double)total : (double)(result.later_count == 0);
+    *out_result = result;
+    return Q_OK;
+}
+
+const char *source_check_mismatch(const struct source_check *check)
+{
+    return check->result.mismatch_count > 0 ? check->mismatch : NULL;
+}

@@ -1,0 +1,19 @@
+/* Tells users and Prometheus how a replay compares with its source. */
+#ifndef Q_SERVER_RESTORE_AT_SOURCE_REPORT_H
+#define Q_SERVER_RESTORE_AT_SOURCE_REPORT_H
+
+#include "cli/cluster_client.h"
+#include "server/restore_at/source_check.h"
+
+/* The field `compared` of the JSON output. The caller owns it. */
+json_t *source_report_json(const struct source_result *result);
+/* The same for the other formats, after the result of the restore. */
+void source_report_print(const struct cluster_client *client, const struct source_result *result);
+/* Replaces a file for the textfile collector of Prometheus' node exporter. False after a message.
+ */
+bool source_report_metrics(const struct cluster_client *client,
+                           const char *path,
+                           bool has_succeeded,
+                           double share);
+
+#endif
