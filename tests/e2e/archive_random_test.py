@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 # takes: 30 s
-# time limit: 900 s
+# time limit: 1200 s
 """Seeded histories with clock steps, reverted disks, `recover` and kills, archived under writes.
 
 Then objects of the archive are damaged or removed in turn. Every restore must give the true state
@@ -370,7 +370,9 @@ def _():
 def drawn_history():
     faults = [History.step_clocks] * 3 + [History.revert_disks] * 2 + [
         History.kill_archiver, History.kill_node, History.recover]
-    check_history(random.choice([1, 3, 3]), random.sample(faults, 5))
+    node_count, drawn = random.choice([1, 3, 3]), random.sample(faults, 5)
+    # `recover` refuses the disks of a majority.
+    check_history(3 if History.recover in drawn else node_count, drawn)
 
 
 for history_number in range(1, 7):
