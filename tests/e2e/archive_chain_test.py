@@ -138,6 +138,20 @@ def lost_catalogs():
         equal(keys_at(archiver, cluster, "latest"), {"first", "second"})
 
 
+@case("an archiver refuses to continue an archive whose bases are newer than its log")
+def lost_log():
+    with Serve(1, ONE_SHARD) as cluster:
+        cluster.start_all()
+        write(cluster, "first")
+        with Archiver(url_of(cluster)) as archiver:
+            archiver.stop()
+        for folder in ("log", "catalogs"):
+            shutil.rmtree(archiver.destination / folder)
+        for flag in ("--follow", "--rebuild-catalog"):
+            contains(archiver.backup(flag, code=1), "00000001 is newer than the archive's log")
+        archiver.quorate("restore", archiver.destination / "bases/00000001", "--verify-only")
+
+
 @case("a commit of a dead archiver that arrives late does not count")
 def late_request():
     is_sent, may_arrive = threading.Event(), threading.Event()

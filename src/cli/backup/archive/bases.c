@@ -42,6 +42,30 @@ int archive_load_manifest(struct archive *archive, const char *folder, json_t **
     return Q_OK;
 }
 
+int archive_check_base_numbers(struct archive *archive)
+{
+    struct object_store *bases = object_store_at(archive->store, ARCHIVE_BASES);
+    json_t *names = backup_folders_list(bases, BASE_PATTERN);
+    const char *last = json_string_value(json_array_get(names, json_array_size(names) - 1));
+    char next[ARCHIVE_FOLDER_SIZE];
+    (void)archive_base_folder(archive->catalog.next_base, next);
+    int result = Q_OK;
+    if (names == NULL) {
+        result = Q_EIO;
+        (void)snprintf(archive->error, sizeof archive->error, "%s", object_store_error(bases));
+    } else if (last != NULL && strcmp(last, next + strlen(ARCHIVE_BASES "/")) >= 0) {
+        result = Q_ECORRUPT;
+        (void)snprintf(archive->error, sizeof archive->error,
+                       "%s/%s is newer than the archive's log, so objects are missing. Bring back "
+                       "log/ and catalogs/, or archive to a new destination; each base can still "
+                       "be restored alone",
+                       object_store_location(bases), last);
+    }
+    json_decref(names);
+    object_store_close(bases);
+    return result;
+}
+
 int archive_delete_bases(struct archive *archive)
 {
     struct object_store *bases = object_store_at(archive->store, ARCHIVE_BASES);

@@ -9,6 +9,9 @@
 /* Reads the manifest in a folder that a plan names, and checks that it is the one in the catalog.
  * The caller owns it. */
 int archive_load_manifest(struct archive *archive, const char *folder, json_t **out_manifest);
+/* Q_ECORRUPT if there is a base whose number the catalog has not given out. The end of the log is
+ * then lost, and an archiver would delete that base as garbage. */
+int archive_check_base_numbers(struct archive *archive);
 /* Deletes the bases that the catalog lacks, except for files that others share. No base may be
  * under way. */
 int archive_delete_bases(struct archive *archive);

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/os/heap.h"
+#include "cli/backup/archive/bases.h"
 #include "cli/backup/archive/chain.h"
 
 #include <inttypes.h>
@@ -155,7 +156,8 @@ static bool resume_archive(struct archive_writer *writer,
         return false;
     }
     (void)object_store_sweep(store); /* What it leaves only takes space. */
-    if (writer->archive->catalog.format == 2 && take_over(writer) != Q_OK) {
+    if (writer->archive->catalog.format == 2 &&
+        (archive_check_base_numbers(writer->archive) != Q_OK || take_over(writer) != Q_OK)) {
         memcpy(error, writer->archive->error, ARCHIVE_ERROR_SIZE);
         return false;
     }
@@ -200,8 +202,9 @@ bool archive_rebuild_catalog(struct object_store *store, char message[ARCHIVE_ER
         return false;
     }
     const bool is_damaged = writer.archive->is_damaged;
-    const bool is_sound = !is_damaged || (object_store_lock(store) == Q_OK &&
-                                          take_over(&writer) == Q_OK && !writer.wants_catalog);
+    const bool is_sound = archive_check_base_numbers(writer.archive) == Q_OK &&
+                          (!is_damaged || (object_store_lock(store) == Q_OK &&
+                                           take_over(&writer) == Q_OK && !writer.wants_catalog));
     char time[ARCHIVE_TIME_SIZE];
     if (!is_sound) {
         memcpy(message, writer.archive->error, ARCHIVE_ERROR_SIZE);
