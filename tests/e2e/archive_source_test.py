@@ -74,6 +74,26 @@ def reverted():
     revert_and_resume(False, 100)
 
 
+@case("until the history after a revert has a base, `latest` says that it is an earlier state")
+def reverted_without_base():
+    with started() as cluster:
+        snapshot = take_snapshot(cluster)
+        with Archiver(url_of(cluster)) as archiver:
+            write(cluster, "abandoned", 5)
+            archiver.catch_up()
+            archiver.stop()
+            equal(rehearse(archiver)["earlier"], False)
+            revert(cluster, snapshot)
+            write(cluster, "real", 20)
+            for number in range(2, 20):  # No base can be stored under these names.
+                (archiver.destination / f"bases/{number:08}").touch()
+            archiver.start()
+            archiver.wait_for_message("will be taken again")
+            archiver.stop()
+        result = rehearse(archiver)
+        equal((result["keys"], result["earlier"]), (5, True))
+
+
 @case("a revert is noticed if the abandoned writes are only in the base", long_only=True)
 def reverted_before_base():
     revert_and_resume(True, 100)

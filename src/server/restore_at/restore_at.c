@@ -11,6 +11,8 @@
 #include "server/restore_at/root_manifest.h"
 #include "server/restore_at/source_report.h"
 
+#include <inttypes.h>
+
 #define MEMORY_BUDGET ((uint64_t)256 * 1024 * 1024)
 
 struct base {
@@ -315,6 +317,21 @@ static void describe_source(struct archive_restore *restore, bool is_earlier)
         hash_bytes_seeded(bytes_of_text(restore->time), cluster_id + is_latest + 2 * plan->span);
 }
 
+/* Whether `latest` has come to mean an ended span, because the last one has no base yet. */
+static bool warn_of_later_span(const struct archive_restore *restore)
+{
+    const struct fallback *fallback = &restore->fallback;
+    if (!wants_latest(fallback) || fallback->options->span != ARCHIVE_ANY_SPAN ||
+        !archive_span_has_ended(restore->run.archive, &fallback->plan)) {
+        return false;
+    }
+    cluster_complain(restore->run.client,
+                     "warning: the newest span has no base yet, so this restores an EARLIER "
+                     "state: the end of span %" PRIu64 ". `backup --list` says why that span ended",
+                     fallback->plan.span);
+    return true;
+}
+
 static bool prepare_archive(struct archive_restore *restore)
 {
     struct archive_replay *run = &restore->run;
@@ -342,8 +359,8 @@ static bool prepare_archive(struct archive_restore *restore)
         has_plan = fallback_next_leaderless(fallback);
     }
     if (has_plan) {
-        describe_source(restore,
-                        fallback->is_earlier || fallback->plan.leaderless_ms != leaderless_ms);
+        describe_source(restore, warn_of_later_span(restore) || fallback->is_earlier ||
+                                     fallback->plan.leaderless_ms != leaderless_ms);
         warn_of_clocks(restore);
     }
     return has_plan;
