@@ -221,6 +221,7 @@ void mirror_job_begins(struct mirror *mirror,
     mirror->job_term = hard.term;
     mirror->job_vote = hard.vote;
     mirror->job_start = start_index;
+    mirror->is_job_after_return = !mirror->has_left;
     if (mirror->job_from <= last) {
         chain_reach(&mirror->job, last);
         for (raft_index at = mirror->job_from; at <= last; at++) {
@@ -250,6 +251,7 @@ void mirror_job_synced(struct mirror *mirror)
         mirror->durable_vote = mirror->job_vote;
     }
     mirror->job_from = mirror->job_last + 1;
+    mirror->may_be_retired = mirror->may_be_retired && !mirror->is_job_after_return;
 }
 
 void mirror_crashed(struct mirror *mirror)
@@ -262,6 +264,8 @@ void mirror_left(struct mirror *mirror)
     mirror->is_up = false;
     mirror->has_left = true;
     mirror->has_ever_left = true;
+    mirror->may_be_retired = true;
+    mirror->is_job_after_return = false;
 }
 
 /* It has begun with nothing but what it had promised. */

@@ -48,6 +48,9 @@ struct mirror {
      * back, but all of it may be, when a crash undid that. */
     bool has_left;
     bool has_ever_left;
+    /* The disk may still show the replica as retired: it has synced nothing since it left. */
+    bool may_be_retired;
+    bool is_job_after_return;
     /* The applied index in its engine's persistent state when it left. It shows a snapshot that was
      * installed in the replica's last turn. */
     raft_index persisted_index;

@@ -451,7 +451,7 @@ static bool has_forgotten_of(const struct host *host, group_id group)
     if (raft != NULL) {
         check_recovered(&oracle, mirror, raft);
     }
-    return violation.found || (raft == NULL && mirror->durable_term > 0 && !mirror->has_left);
+    return violation.found || (raft == NULL && mirror->durable_term > 0 && !mirror->may_be_retired);
 }
 
 /* To any group; notes to which. */

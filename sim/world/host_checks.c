@@ -63,7 +63,8 @@ void host_look_at_recovery(struct host *host)
             look_at_recovery(host, group);
         } else if (has_heard_it_is_gone(host, group)) {
             note_left(host, group);
-        } else if (mirror_of(host, group)->durable_term > 0 && !mirror_of(host, group)->has_left) {
+        } else if (mirror_of(host, group)->durable_term > 0 &&
+                   !mirror_of(host, group)->may_be_retired) {
             oracle_report(&world->oracles[group], "recovered",
                           "node %u had synced term %llu and came back without the group", host->id,
                           (unsigned long long)mirror_of(host, group)->durable_term);
