@@ -59,6 +59,7 @@ static void scene_open_with(struct scene *scene, const struct rocks_settings *se
     char *error = NULL;
     scene->db = rocksdb_open(scene->options, scene->directory.path, &error);
     REQUIRE(error == NULL);
+    rocks_loader_note_open(scene->loader, scene->db);
 }
 
 static void scene_open(struct scene *scene)
