@@ -35,8 +35,9 @@ READ_FACTOR_MAX = 2.5
 LOOP_SHARE_MAX = 0.02
 # The loop also reads for requests and for flushes of the cluster map.
 OTHER_READS_SIZE = 64 << 10
-# A small reshard can be over before its follower has read ahead of the deletion.
-FOLLOWER_LAG_SIZE = 512 << 10
+# A small reshard can be over before its follower has read ahead of the deletion. The follower's
+# loop then reads the inner pages, which for the large hash took 668 KiB.
+FOLLOWER_LAG_SIZE = 1 << 20
 # A job may be ahead of its rate by its credit and its last slice.
 BURST_SIZE = 1.1 * MIB
 OPTIONS = ["--shards", 1, "--memory", "128M", "--table-memory", "4M", "--log-keep-bytes", "256K",
