@@ -328,7 +328,8 @@ static uint64_t transfer_many_keys(bool has_client)
     print_message("# %llu steps, at most %llu versions in one\n", (unsigned long long)steps,
                   (unsigned long long)most);
     REQUIRE(receiver()->last >= MANY_KEYS);
-    REQUIRE(most <= 4 * 64); /* A part in each turn and after each sync. A page has over 1,000. */
+    /* A part in each turn and after each sync. A page has over 1,000. */
+    REQUIRE(most <= UINT64_C(4) * 64);
     root_run_for(&world, 1000);
     REQUIRE(loose_agrees());
     loose_close();
