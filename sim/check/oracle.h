@@ -50,7 +50,6 @@ struct mirror {
     bool has_ever_left;
     /* The disk may still show the replica as retired: it has synced nothing since it left. */
     bool may_be_retired;
-    bool is_job_after_return;
     /* The applied index in its engine's persistent state when it left. It shows a snapshot that was
      * installed in the replica's last turn. */
     raft_index persisted_index;
@@ -96,6 +95,7 @@ struct mirror {
     raft_index job_last;
     raft_term job_term;
     node_id job_vote;
+    bool is_job_after_return; /* The job began after the replica had last left and come back. */
     raft_index job_start;
     raft_index unsaved_from; /* Lowest index that changed after the last job took its entries. */
 };
