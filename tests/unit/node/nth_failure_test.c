@@ -7,6 +7,7 @@
 #include "harness/fault_world.h"
 #include "harness/node_inside.h"
 #include "harness/rescue_world.h"
+#include "node/control/backup/page_spool.h"
 #include "node/raft/snapshot_message.h"
 
 #include <string.h>
@@ -577,6 +578,51 @@ TEST(no_failing_disk_call_of_a_recovery_does_harm)
     fault_world_close(&f);
 }
 
+#define SPOOLED_PAGES 1400
+
+/* Returns the number of pages that come back. The backup reads the others from the engine. */
+static size_t spool_pages(struct files *files)
+{
+    struct page_spool *spool = page_spool_new(files, 1, (size_t)256 * 1024, UINT64_MAX);
+    if (spool == NULL) {
+        return 0;
+    }
+    uint8_t page[1000];
+    bool has_room = true;
+    for (uint32_t number = 0; number < SPOOLED_PAGES && has_room; number++) {
+        memset(page, (uint8_t)number, sizeof page);
+        has_room = page_spool_add(spool, 0, number, bytes_of(page, sizeof page));
+    }
+    (void)page_spool_load(spool, 0);
+    size_t count = 0;
+    for (uint32_t number = 0; number < SPOOLED_PAGES; number++) {
+        struct bytes found;
+        if (page_spool_find(spool, number, &found)) {
+            memset(page, (uint8_t)number, sizeof page);
+            REQUIRE(bytes_equal(found, bytes_of(page, sizeof page)));
+            count++;
+        }
+    }
+    page_spool_free(spool);
+    return count;
+}
+
+TEST(no_failing_disk_call_makes_a_backups_spool_return_a_wrong_page)
+{
+    bool is_reached = true;
+    for (uint64_t call = 1; is_reached; call++) {
+        struct fault_files disk;
+        fault_files_init(&disk);
+        disk.fail_at = call;
+        disk.fail_err = Q_EIO;
+        disk.calls = &seen;
+        const size_t count = spool_pages(&disk.files);
+        is_reached = disk.operations >= call;
+        EXPECT(is_reached || count == SPOOLED_PAGES);
+        fault_files_deinit(&disk);
+    }
+}
+
 /* RocksDB puts a flush off while it stops writes; that is no failure. */
 TEST(a_flush_that_is_put_off_is_asked_for_again)
 {
@@ -654,5 +700,6 @@ TEST_MAIN(CASE(no_failing_disk_call_of_a_first_boot_does_harm),
           CASE(no_failing_engine_call_while_writing_does_harm),
           CASE(no_failing_engine_call_of_a_snapshot_does_harm),
           CASE(no_failing_disk_call_of_a_recovery_does_harm),
+          CASE(no_failing_disk_call_makes_a_backups_spool_return_a_wrong_page),
           CASE(a_flush_that_is_put_off_is_asked_for_again),
           CASE(every_kind_of_call_was_failed_at_every_place_it_is_made_from))
