@@ -544,7 +544,7 @@ void hosting_receive(struct control *control,
                      const struct peer_header *header,
                      struct reader *r)
 {
-    struct join_wish asked;
+    struct join_wish asked = {0};
     join_wish_read(r, &asked);
     if (!r->failed && !control->ctx->booted && asked.is_member &&
         header->cluster_version >= CLUSTER_VERSION_5) {
