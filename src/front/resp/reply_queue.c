@@ -20,6 +20,7 @@ struct reply_queue {
     size_t push_bytes;          /* Appended to `output` since the last reply. */
     bool is_printing;           /* An immediate reply is being printed into `output`. */
     struct buf deferred_pushes; /* Pushes that came during that reply. */
+    size_t slow_note_bytes;     /* The capacity of the slow_notes of all slots. */
 };
 
 static void slot_free(struct slot *slot)
@@ -164,6 +165,26 @@ void reply_queue_flush(struct resp_session *resp)
     if (resp->slot_count == 0 && resp->slots_made > SLOTS_KEEP) {
         release_slots(resp);
     }
+}
+
+void slot_take_slow_notes(struct slot *slot, struct buf *notes)
+{
+    Q_CHECK(slot->slow_notes.capacity == 0);
+    slot->resp->queue->slow_note_bytes += notes->capacity;
+    slot->slow_notes = *notes;
+    *notes = (struct buf){0};
+}
+
+void slot_drop_slow_notes(struct slot *slot)
+{
+    slot->resp->queue->slow_note_bytes -= slot->slow_notes.capacity;
+    buf_deinit(&slot->slow_notes);
+}
+
+size_t reply_queue_slot_memory(const struct resp_session *resp)
+{
+    return resp->slots_made * sizeof(struct slot) + resp->waiting_bytes +
+           resp->queue->slow_note_bytes;
 }
 
 struct immediate_reply reply_queue_begin(struct resp_session *resp)

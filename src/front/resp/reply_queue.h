@@ -31,6 +31,11 @@ struct buf *slot_reply(struct slot *slot);
 void slot_finish(struct slot *slot);
 /* Sends the complete replies that client tracking was holding back. */
 void reply_queue_flush(struct resp_session *resp);
+/* Moves the notes of a transaction (resp_slow.h) into the slot of its EXEC. */
+void slot_take_slow_notes(struct slot *slot, struct buf *notes);
+void slot_drop_slow_notes(struct slot *slot);
+/* The bytes of the slots, with their printed replies and notes. */
+size_t reply_queue_slot_memory(const struct resp_session *resp);
 
 /* ---- immediate replies ---- */
 

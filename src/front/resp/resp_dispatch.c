@@ -155,7 +155,7 @@ Q_FLATTEN static void on_reply(struct node_request *request, struct bytes reply)
     if (slot->adapters != NULL) {
         heap_free(slot->adapters);
         slot->adapters = NULL;
-        buf_deinit(&slot->slow_notes);
+        slot_drop_slow_notes(slot);
     }
     deferred_end(slot);
     if (slot->tracked != NULL) {
@@ -348,8 +348,7 @@ static void submit(struct call *call, enum run run, struct resp_batch *batch)
     if (call->request.op == OP_EXEC) {
         slot->adapters = transaction_adapters(&resp->transaction);
         slot->adapter_count = resp->transaction.queued_count;
-        slot->slow_notes = resp->transaction.slow_notes;
-        resp->transaction.slow_notes = (struct buf){0};
+        slot_take_slow_notes(slot, &resp->transaction.slow_notes);
         resp->deferred =
             deferred_new(slot, buf_bytes(&resp->transaction.deferred), slot->adapter_count);
     }

@@ -78,7 +78,7 @@ Q_NOINLINE uint64_t resp_session_random(const struct resp_session *resp)
 
 size_t resp_session_memory(const struct resp_session *resp)
 {
-    return resp->slots_made * sizeof(struct slot) + resp->waiting_bytes +
+    return reply_queue_slot_memory(resp) + resp->transaction.slow_notes.capacity +
            subscriptions_memory(resp) + resp->name.size + resp->library_name.size +
            resp->library_version.size;
 }

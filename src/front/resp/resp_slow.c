@@ -11,6 +11,10 @@
 #define SLOWLOG_COUNT_DEFAULT 10
 /* Of one transaction: the notes of over 4,000 commands, and usually of 12,000. */
 #define QUEUED_NOTES_MAX ((size_t)1024 * 1024)
+/* A transaction may have so much also while memory is short: usually the notes of 45 commands. */
+#define QUEUED_NOTES_LEAST ((size_t)4096)
+/* The command's number and the note's size precede each note. */
+#define QUEUED_NOTE_SIZE_MAX (8 + sizeof(struct slow_command))
 
 Q_NOINLINE static void note_words(struct slow_command *out, const struct call *call)
 {
@@ -47,9 +51,18 @@ static size_t note_size(const struct slow_command *command)
     return offsetof(struct slow_command, words) + command->word_count * sizeof *command->words;
 }
 
+/* Notes count as their client's memory. They stop growing once a quarter of all clients' memory is
+ * in use, long before a client would wait or be closed for them. */
+static size_t notes_size_max(const struct front *front)
+{
+    const struct budget *memory = front->share.memory;
+    const bool is_short = memory != NULL && memory->used > memory->limit / 4;
+    return is_short ? QUEUED_NOTES_LEAST : QUEUED_NOTES_MAX;
+}
+
 void slow_queued_note(struct buf *notes, size_t number, const struct call *call)
 {
-    if (buf_size(notes) < QUEUED_NOTES_MAX) {
+    if (buf_size(notes) + QUEUED_NOTE_SIZE_MAX <= notes_size_max(call->resp->session->front)) {
         struct slow_command command;
         slow_command_note(&command, call);
         buf_append_uint(notes, number, 4);

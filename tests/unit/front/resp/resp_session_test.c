@@ -282,6 +282,48 @@ TEST(a_session_that_idles_needs_no_room_for_input)
     bench_free(bench);
 }
 
+/* Returns the session's memory, without its buffers for input and output. */
+static size_t send_and_measure(struct bench *bench, const char *command, size_t count)
+{
+    struct buf *output = session_output(bench->session);
+    for (size_t i = 0; i < count; i++) {
+        bench_send(bench, command);
+        buf_clear(output);
+    }
+    return session_memory(bench->session) - bench->session->input.capacity - output->capacity;
+}
+
+TEST(the_slow_log_notes_of_a_transaction_count_until_its_reply)
+{
+    struct bench *bench = bench_new(SESSION_RESP);
+    const size_t notes_max = (size_t)1024 * 1024;
+    bench_send(bench, "multi\r\n");
+    EXPECT(send_and_measure(bench, "incr k\r\n", 20000) == notes_max);
+    EXPECT(send_and_measure(bench, "exec\r\n", 1) > notes_max && bench->node.submitted == 1);
+    struct buf reply = {0};
+    reply_nil(&reply);
+    fake_answer(&bench->node, 0, &reply);
+    buf_deinit(&reply);
+    EXPECT(send_and_measure(bench, "ping\r\n", 1) < 2048); /* Its slot. */
+    bench_free(bench);
+}
+
+TEST(a_transaction_keeps_few_slow_log_notes_while_memory_is_short)
+{
+    struct budget budget;
+    struct budget_holder hog = {0};
+    struct bench *bench = bench_new(SESSION_RESP);
+    budget_init(&budget, (size_t)64 * 1024 * 1024);
+    bench->front.share.memory = &budget;
+    budget_hold(&budget, &hog, budget.limit / 2, true);
+    bench_send(bench, "multi\r\n");
+    EXPECT(send_and_measure(bench, "incr k\r\n", 1000) == 4096);
+    budget_leave(&budget, &hog);
+    EXPECT(send_and_measure(bench, "incr k\r\n", 1000) > 64000);
+    EXPECT(send_and_measure(bench, "discard\r\n", 1) == 0);
+    bench_free(bench);
+}
+
 TEST(a_closed_session_cancels_what_is_in_flight)
 {
     struct bench *bench = bench_new(SESSION_RESP);
@@ -471,6 +513,8 @@ TEST_MAIN(CASE(a_command_goes_to_the_node_and_its_reply_comes_back),
           CASE(the_first_reply_tells_how_many_reads_may_follow),
           CASE(a_large_reply_that_memory_lacks_for_is_refused_once_and_then_waited_for),
           CASE(a_session_that_idles_needs_no_room_for_input),
+          CASE(the_slow_log_notes_of_a_transaction_count_until_its_reply),
+          CASE(a_transaction_keeps_few_slow_log_notes_while_memory_is_short),
           CASE(a_closed_session_cancels_what_is_in_flight),
           CASE(unread_output_stops_further_commands_until_it_is_taken),
           CASE(a_node_may_answer_from_within_the_call),
