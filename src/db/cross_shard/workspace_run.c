@@ -226,6 +226,21 @@ static void resolve_watches(const struct workspace *workspace, const struct requ
     }
 }
 
+static int operate_without_script(struct workspace *workspace,
+                                  struct machine *machine,
+                                  const struct request *request)
+{
+    machine->meter.claim = workspace->claim;
+    const int err = machine_operate(machine, request, &workspace->reply);
+    machine->meter.claim = 0;
+    if (err == Q_OK && request->op == OP_EXEC) {
+        settle_versions(workspace, request, machine->entry_hlc);
+    } else if (err == Q_OK && request->op == OP_VERSIONS) {
+        settle_absences(workspace, request);
+    }
+    return err;
+}
+
 static int operate(struct workspace *workspace,
                    struct evaluation *evaluation,
                    const struct request *request)
@@ -235,20 +250,10 @@ static int operate(struct workspace *workspace,
         machine->entry_hlc |= WORKSPACE_PROVISIONAL;
         resolve_watches(workspace, request);
     }
-    if (request_has_script(request)) {
-        const int err = evaluate_in_place(evaluation, request, &workspace->reply);
-        workspace->heaviest = heaviest_number(&machine->heaviest);
-        return err;
-    }
-    machine->meter.claim = workspace->claim;
-    const int err = machine_operate(machine, request, &workspace->reply);
-    machine->meter.claim = 0;
+    const int err = request_has_script(request)
+                        ? evaluate_in_place(evaluation, request, &workspace->reply)
+                        : operate_without_script(workspace, machine, request);
     workspace->heaviest = heaviest_number(&machine->heaviest);
-    if (err == Q_OK && request->op == OP_EXEC) {
-        settle_versions(workspace, request, machine->entry_hlc);
-    } else if (err == Q_OK && request->op == OP_VERSIONS) {
-        settle_absences(workspace, request);
-    }
     return err;
 }
 

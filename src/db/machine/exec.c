@@ -11,6 +11,7 @@
 #include "db/machine/contention.h"
 #include "db/machine/machine_private.h"
 #include "db/machine/prefetch.h"
+#include "db/machine/transaction_work.h"
 #include "db/machine/trial.h"
 #include "db/transaction.h"
 #include "db/types/stream_watch.h"
@@ -127,10 +128,10 @@ static int run(struct machine *machine,
                                        REQUEST_ARGS_MAX - exec->arg_count);
         Q_CHECK(err == Q_OK); /* request_decode has looked. */
         const size_t begin = buf_size(reply);
-        const int64_t work = machine_work(machine) + (int64_t)begin;
+        const int64_t work = transaction_work(machine, reply, 0);
         err = machine_operate_placed(machine, &command, keys[at], reply);
         heaviest_note(&machine->heaviest, progress->done,
-                      machine_work(machine) + (int64_t)buf_size(reply) - work);
+                      transaction_work(machine, reply, 0) - work);
         if (err != Q_OK) {
             if (!trial_looks_ahead(machine->engine, err)) {
                 return err;

@@ -8,6 +8,7 @@
 #include "db/machine/machine_private.h"
 #include "db/machine/notify.h"
 #include "db/machine/prefetch.h"
+#include "db/machine/transaction_work.h"
 #include "db/machine/trial.h"
 #include "db/parse.h"
 #include "db/publication.h"
@@ -16,9 +17,6 @@
 #include "db/types/encodings.h"
 #include "db/types/stream_watch.h"
 #include "db/types/work.h"
-
-/* The machine_work that one step of Lua stands for. */
-#define LUA_STEP_WORK 16
 
 static bool is_script(size_t op)
 {
@@ -294,13 +292,6 @@ static bool run_queued(struct calls *calls, const struct request *command, struc
     return (is_script(command->op) ? run_script : calls_operate)(calls, command, reply);
 }
 
-/* As machine_work, with the reply and the steps of Lua. */
-static int64_t work_so_far(const struct evaluation *evaluation, const struct buf *reply)
-{
-    return machine_work(evaluation->machine) +
-           (int64_t)(buf_size(reply) + LUA_STEP_WORK * evaluation->usage.steps);
-}
-
 /* As calls_operate: a command that must end takes the whole transaction with it. */
 static bool run_transaction(struct calls *calls, const struct request *exec, struct buf *reply)
 {
@@ -312,6 +303,7 @@ static bool run_transaction(struct calls *calls, const struct request *exec, str
     }
     const size_t count = transaction_command_count(exec);
     const uint64_t work_before = machine->work_steps;
+    const struct script_usage *usage = &calls->evaluation->usage;
     reply_array(reply, count);
     for (size_t i = 0; i < count && buf_size(reply) <= REQUEST_SIZE_MAX; i++) {
         struct request command;
@@ -325,9 +317,9 @@ static bool run_transaction(struct calls *calls, const struct request *exec, str
             reply_error(reply, "TOOBIG", "the transaction would take too long; nothing was done");
             return false;
         }
-        const int64_t work = work_so_far(calls->evaluation, reply);
+        const int64_t work = transaction_work(machine, reply, usage->steps);
         const bool goes_on = run_queued(calls, &command, reply);
-        heaviest_note(&machine->heaviest, i, work_so_far(calls->evaluation, reply) - work);
+        heaviest_note(&machine->heaviest, i, transaction_work(machine, reply, usage->steps) - work);
         if (!goes_on && !trial_looks_ahead(machine->engine, calls->err)) {
             buf_trim(reply, start);
             return false;
