@@ -45,8 +45,8 @@ struct cut {
     struct cut_page *page; /* Being made; NULL = none. */
     uint64_t page_until_ms;
     uint64_t sort_size; /* The memory granted to its sort; 0 = there is none, or it is suspended. */
-    bool is_suspending; /* The running slice only suspends the sort. */
     /* A running slice uses the rest. */
+    int (*work)(struct cut *cut); /* What the slice does, as begin_slice has chosen. */
     struct cut_stream stream;
     struct chunk_reader rows;
     struct buf bytes; /* Owned: of that page. */
@@ -184,15 +184,23 @@ static int read_rows(struct cut *cut)
     return err;
 }
 
+static int read_records(struct cut *cut)
+{
+    return cut_stream_slice(&cut->stream, &cut->bytes);
+}
+
+/* It writes to the disk, so it takes a slice too. */
+static int suspend_sort(struct cut *cut)
+{
+    cut_stream_suspend_sort(&cut->stream);
+    return Q_OK;
+}
+
 static int read_slice(void *owner, struct engine *view)
 {
     (void)view; /* The stream and the chunk reader have it. */
     struct cut *cut = owner;
-    if (cut->is_suspending) {
-        cut_stream_suspend_sort(&cut->stream);
-        return Q_OK;
-    }
-    return cut->is_of_rows ? read_rows(cut) : cut_stream_slice(&cut->stream, &cut->bytes);
+    return cut->work(cut);
 }
 
 /* A spool may take half of the disk's room above the reserve. */
@@ -233,13 +241,17 @@ static void set_sort_limits(struct cut *cut)
 static bool begin_slice(void *owner)
 {
     struct cut *cut = owner;
-    cut->is_suspending = must_suspend(cut);
-    if (cut->is_suspending || cut->page == NULL) {
-        return cut->is_suspending;
+    if (must_suspend(cut)) {
+        cut->work = suspend_sort;
+        return true;
+    }
+    if (cut->page == NULL) {
+        return false;
     }
     if (cut->control->cuts->sorter == cut) {
         set_sort_limits(cut);
     }
+    cut->work = cut->is_of_rows ? read_rows : read_records;
     return true;
 }
 
@@ -258,7 +270,7 @@ static void on_slice_read(void *owner, int err)
     } else if (replica != NULL && replica->fence.is_up) {
         drop(control, cut, Q_ENOTFOUND); /* The replica has diverged, so its cut may be wrong. */
     } else if (cut->page == NULL) {
-        Q_CHECK(cut->is_suspending);
+        Q_CHECK(cut->work == suspend_sort);
     } else if (cut->stream.is_over || buf_size(&cut->bytes) >= CUT_PAGE_SIZE ||
                control->ctx->now_ms >= cut->page_until_ms) {
         answer_page(control, cut);
