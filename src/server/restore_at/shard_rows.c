@@ -8,7 +8,7 @@
 struct row_walk {
     struct engine *engine;
     struct engine_iterator *rows; /* Owned. */
-    uint64_t size;                /* Of the rows so far. */
+    uint64_t size;                /* Of the rows that were compared so far. */
     /* A base may have the pages of a long entry that was being applied: keys in this range. */
     struct bytes unfinished_from;
     struct bytes unfinished_to;
@@ -39,15 +39,13 @@ static bool next_row(struct row_walk *walk, struct bytes *out_key, struct bytes 
     }
     *out_key = without_group(ops->iterator_key(walk->rows));
     *out_value = ops->iterator_value(walk->rows);
-    walk->size += out_key->data[0] != SPACE_META ? out_key->size + out_value->size : 0;
     return true;
 }
 
-static int end_walk(struct row_walk *walk, uint64_t *out_size)
+static int end_walk(struct row_walk *walk)
 {
     const int err = walk->engine->ops->iterator_error(walk->rows);
     walk->engine->ops->iterator_free(walk->rows);
-    *out_size = walk->size;
     return err;
 }
 
@@ -63,6 +61,9 @@ static int compare_row(void *context, struct bytes key, struct bytes value)
     struct bytes own_value;
     walk->differs = !next_row(walk, &own_key, &own_value) || !bytes_equal(key, own_key) ||
                     !bytes_equal(value, own_value);
+    if (!walk->differs && key.data[0] != SPACE_META) {
+        walk->size += key.size + value.size;
+    }
     return Q_OK;
 }
 
@@ -95,7 +96,8 @@ static void count_row(
     }
 }
 
-/* A page has no stamp, but each change of a collection gives its key a new one. */
+/* A page has no stamp, but each change of a collection gives its key a new one. Pages are not in
+ * the order of their keys and iterators cannot seek, so each collection needs an iterator. */
 static int count_pages(struct tally *tally, hlc_time stamp, uint64_t id)
 {
     uint8_t rooms[2][STORAGE_KEY_PAGE_SIZE];
@@ -143,8 +145,7 @@ int shard_rows_size(struct engine *engine,
             count_row(&tally, key, value, UINT64_MAX, 0); /* Any command may have changed it. */
         }
     }
-    uint64_t unused = 0;
-    const int walk_err = end_walk(&walk, &unused);
+    const int walk_err = end_walk(&walk);
     *out_size = tally.rows;
     return err != Q_OK ? err : walk_err;
 }
@@ -168,5 +169,6 @@ int shard_rows_compare(const struct machine *machine,
     } else {
         *out_verdict = walk.differs || next_row(&walk, &key, &value) ? ROWS_DIFFER : ROWS_EQUAL;
     }
-    return end_walk(&walk, out_size);
+    *out_size = walk.size;
+    return end_walk(&walk);
 }
