@@ -156,7 +156,12 @@ def removed_founder():
             nodes.start(node)
         nodes.wait_ready()
         equal(nodes.numbers(4), [1, 5, 3, 4])
-        equal(len(list(nodes.directory.glob("node2.removed-*/identity"))), 1)
+        (identity,) = nodes.directory.glob("node2.removed-*/identity")
+        expect(not identity.with_name("removed").exists(), "Raft replicas are not set aside")
+        code, _, err = run([QUORATE, "recover", "plan", "--data-dir", str(identity.parent)],
+                           LIMIT_S)
+        equal(code, 1, err)
+        contains(err, "its data directory may be deleted")
 
 
 class QuietHandler(http.server.BaseHTTPRequestHandler):
