@@ -334,6 +334,10 @@ def refusals():
         equal(settled(target.resp(1), "DBSIZE"), 0)
     os.rename(backups / "third" / "manifest.json", backups / "third" / "manifest")
     contains(refused(cluster, "restore", backups / "third", "--verify-only"), "no complete backup")
+    (backups / "empty").mkdir()
+    contains(refused(cluster, "restore", backups / "empty"), "neither a backup nor an archive")
+    (backups / "empty").rmdir()
+    contains(refused(cluster, "restore", backups / "empty"), "cannot be opened")
     equal(quorate(cluster, "backup")[0], 2)
 
 

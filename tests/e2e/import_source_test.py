@@ -106,7 +106,7 @@ def redis_cluster():
     wait_synced(follower)
     wait_until(lambda: resp(follower, "DBSIZE") == 1, 10, "the replica has the key")
     out, _ = from_redis(first, *target)
-    contains(out, "all 1 keys")
+    contains(out, "the 1 key of")
     expect(out.endswith(f"not imported: master 127.0.0.1:{second}\n"), out)
     result = json.loads(from_redis(follower, *target, "--replace", "-o", "json")[0])
     equal(result["not_imported"], [{"master": f"127.0.0.1:{first}"}])
@@ -136,7 +136,7 @@ def second_pass():
         out = from_redis(port, *first, "--all", mode, "-o", "plain", code=1)[0]
         expect({"key\textra\tlock", "key\textra\tqueue"} <= set(out.splitlines()), out)
     contains(from_redis(port, *first, "--all", "--replace", "--prune", code=6)[1],
-             "would delete 1 of the 1 keys of keyspace 41")
+             "would delete 1 of the 1 key of keyspace 41")
     stranger = start_redis()
     equal(resp(stranger, "MSET", "a", 1, "b", 2, "c", 3), "OK")
     contains(from_redis(stranger, *first, "--replace", "--prune", code=6)[1], "2 of the 2 keys")
@@ -153,7 +153,7 @@ def check():
     nowhere = ["--url", f"http://127.0.0.1:{free_base_port(1)}", "--check", "--all"]
     with Resp(port) as source:
         source.ok("SET", "fine", 1)
-        equal(from_redis(port, *nowhere)[0], "checked 1 keys, 0.0 MiB: 0 blockers, 0 warnings\n")
+        equal(from_redis(port, *nowhere)[0], "checked 1 key, 0.0 MiB: 0 blockers, 0 warnings\n")
         source.ok("ACL", "SETUSER", "app", "on", ">pw", "(~a +get)")
         source.ok("FUNCTION", "LOAD",
                   "#!lua name=tools\nredis.register_function('f', function() return 1 end)")
@@ -189,7 +189,7 @@ def all_databases():
             connection.ok("SELECT", database)
             connection.ok("SET", "k", database)
     ask(second, "SET", "other", "1")
-    contains(from_redis(port, *first, "--all", code=6)[1], "keyspace 22 has 1 keys")
+    contains(from_redis(port, *first, "--all", code=6)[1], "keyspace 22 has 1 key,")
     equal(ask(first, "DBSIZE"), 0)
     contains(from_redis(port, *second, "--all", code=1)[1], "database 22 cannot have the keyspace")
     contains(from_redis(port, *first, "--all", "--db", "22", code=2)[1], "only one of")
@@ -292,13 +292,13 @@ def data_and_refusals():
     elements = [b"x", b"AFTER", b"twelve chars or more"]
     resp(port, "RPUSH", "list", *elements)
     target = keyspace(4)
-    contains(from_redis(port, *target)[0], "all 1 keys")
+    contains(from_redis(port, *target)[0], "the 1 key of")
     equal(ask(target, "LRANGE", "list", 0, -1), elements)
     resp(port, "DEL", "list")
     resp(port, "HSET", "hash", "a", "1")
     resp(port, "EXPIRE", "hash", 3600)
     target = keyspace(5, "--engine", "leaderless")
-    contains(from_redis(port, *target, code=1)[1], "1 keys were refused")
+    contains(from_redis(port, *target, code=1)[1], "1 key was refused")
     equal(ask(target, "EXISTS", "hash"), 0)
 
 

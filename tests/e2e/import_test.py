@@ -143,7 +143,7 @@ def not_empty():
         equal((here.ok("PTTL", "key:2"), here.ok("GET", "own")), (-1, b"1"))
         out = redis("--replace", "--prune")[0]
         contains(out, "all 3010 keys")
-        contains(out, "deleted 1 keys that the source lacks")
+        contains(out, "deleted 1 key that the source lacks")
         equal(here.ok("EXISTS", "own"), 0)
     redis("--replace", "--skip", code=2)
 

@@ -103,7 +103,7 @@ def refusals():
         equal(got, code, err)
         contains(err, text)
     wait_until(lambda: http_get(cluster.http(3), "/readyz/one")[0] == 200, LIMIT_S, "it is served")
-    contains(fine("leader", "evict", 3), "has the only replica of 1 shards")
+    contains(fine("leader", "evict", 3), "has the only replica of 1 shard,")
     for process in cluster.processes.values():
         process.kill()
 

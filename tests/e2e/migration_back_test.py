@@ -41,7 +41,7 @@ def interrupt_without_record(cluster):
             contains(tool(cluster, *export, "--keyspace", 1, code=6), "never cut over")
             importer.cut_over()
             importer.run("--reopen")
-        contains(tool(cluster, *export, "--all"), "exported 1 keys")
+        contains(tool(cluster, *export, "--all"), "exported 1 key of")
 
 
 @case("an export notices the interrupted import of a user without Q.IMPORT")

@@ -88,13 +88,13 @@ def guarded_export():
         with Importer(source.address, cluster) as importer:
             source.ok("XGROUP", "CREATECONSUMER", "s", "g", "idle")
             contains(tool(cluster, *export, code=6), "never cut over")
-            contains(tool(cluster, "export", "rdb", path), "exported 1 keys")
+            contains(tool(cluster, "export", "rdb", path), "exported 1 key of")
             expect(b"__quorate" not in path.read_bytes())
             contains(tool(cluster, "export", "rdb", path, "--replace", code=6), "not replaced")
             contains(importer.run(*CUT_OVER), "every change of database 0 of")
             importer.run("--reopen")
         contains(tool(cluster, *export, "--all", code=6), "the 2 keys of database 2")
-        contains(tool(cluster, *export), "deleting the 1 keys of database 0 at " + source.address)
+        contains(tool(cluster, *export), "deleting the 1 key of database 0 at " + source.address)
         equal(source.ok("XINFO", "CONSUMERS", "s", "g")[0][1], b"idle")
         equal(len(database(source.port, 2)), 2)
         tool(cluster, *export, "--all", "--force")
@@ -110,7 +110,7 @@ def counted_export():
         tool(cluster, "export", "redis", source.address, "--all", "--flush")
         equal(database(source.port, 2), {})
         losing = Relay(source.port, lambda data: b"INFO" in data and resp(source.port, "DEL", "a"))
-        contains(tool(cluster, "export", "redis", losing.address, code=1), "1 keys fewer")
+        contains(tool(cluster, "export", "redis", losing.address, code=1), "1 key fewer")
         replies = send(cluster.resp(1), "Q.IMPORT x 0; Q.IMPORT COPIED; Q.IMPORT COPIED 65536; "
                                         "Q.IMPORT NONE 0; Q.IMPORT COPIED 0 x; "
                                         "Q.IMPORT COPIED 0 DIGEST; Q.IMPORT COPIED 0 DIGEST -1; "
@@ -171,7 +171,7 @@ def incomplete_copy():
         source.ok("MSET", "a", 1, "b", 2)
         importer.catch_up(source)
         send(cluster.resp(1), "DEL a")
-        contains(importer.run(*CUT_OVER, code=1), "has only 1 keys")
+        contains(importer.run(*CUT_OVER, code=1), "has only 1 key without")
         importer.says("following 127", 2)
         send(cluster.resp(1), "ACL SETUSER default -q.resumeexpiry")
         contains(importer.run(*CUT_OVER, code=1), "Repeat the command")
@@ -193,7 +193,7 @@ def expiring_keys():
             contains(importer.run(*CUT_OVER, code=1), "has only 0 keys without expiry")
             importer.says("following 127", 2 + number)
         resp(cluster.resp(1), "DEL", "session")
-        contains(importer.run(*CUT_OVER), "database 0 counts 1 more keys")
+        contains(importer.run(*CUT_OVER), "database 0 counts 1 more key than")
         importer.verify(code=1)
 
 

@@ -126,9 +126,9 @@ def functions():
     code = "#!lua name=library\nredis.register_function('seven', function() return 7 end)"
     with emptied() as ours, Peer() as source:
         source.ok("FUNCTION", "LOAD", code)
-        contains(quorate("import", "rdb", source.save(), "--skip-functions"), "were left out")
+        contains(quorate("import", "rdb", source.save(), "--skip-functions"), "was left out")
         equal(ours.ok("FUNCTION", "LIST"), [])
-        contains(quorate("import", "rdb", source.save()), "1 function libraries were loaded")
+        contains(quorate("import", "rdb", source.save()), "1 function library was loaded")
         equal(ours.ok("FCALL", "seven", 0), 7)
         source.ok("FUNCTION", "FLUSH")
         quorate("export", "redis", source.address, "--all")
@@ -171,7 +171,7 @@ def bad_files():
             equal(ours.ok("DBSIZE"), 0)
         path.write_bytes(file_of(first, module, last))
         equal(run([need("redis-check-rdb"), path])[0], 0)
-        contains(quorate("import", "rdb", path, "--skip-modules"), "1 keys of modules")
+        contains(quorate("import", "rdb", path, "--skip-modules"), "1 key of a module")
         equal(ours.ok("MGET", "first", "doc", "last"), [b"v", None, b"value"])
         contains(quorate("import", "rdb", "-", "--replace", stdin=sound[:-1], code=1), "incomplete")
         contains(quorate("import", "rdb", "-", "--replace", stdin=sound + b"*1", code=1), "append")
@@ -216,7 +216,7 @@ def prune():
         pipeline(source, [("FLUSHDB",), ("SELECT", 0), ("DEL", "key:1", "key:2"), ("INCR", "new")])
         path, flags = source.save(), ("--replace", "--prune")
         contains(quorate("import", "rdb", path, "--all", *flags, code=6),
-                 "would delete 1 of the 1 keys of keyspace 3")
+                 "would delete 1 of the 1 key of keyspace 3")
         quorate("import", "rdb", path, "--prune", code=2)
         quorate("import", "rdb", "-", *flags, stdin=path.read_bytes(), code=2)
         equal((ours.ok("DBSIZE"), ours.ok("EXISTS", "new")), (3000, 0))
@@ -248,7 +248,7 @@ def prune_one_master():
         for slots in "5-4", "-1", "3-", "0-16384", "1,,2", "all":
             contains(quorate(*words, "--slots", slots, code=2), "--slots")
         equal(set(ours.ok("MGET", *keys)), {b"1"})
-        contains(quorate(*words, "--slots", "0-99,100,101-10999"), "deleted 1 keys")
+        contains(quorate(*words, "--slots", "0-99,100,101-10999"), "deleted 1 key that")
         contains(quorate("import", "rdb", "-", *words[3:], "--force", code=6,
                          stdin=master.file_path.read_bytes()), "were not deleted")
         equal(ours.ok("MGET", *keys),
@@ -282,7 +282,7 @@ def from_backup():
         code, out, err = run([QUORATE, "export", "rdb", path, "--backup", backup, "--keyspace",
                               "carts", "--db", 0])
         equal(code, 0, out + err)
-        contains(err, "1 keys had concurrent values")
+        contains(err, "1 key had concurrent values")
         with Peer(data=path.read_bytes()) as copy:
             equal([contents(copy, key) for key in "shm"],
                   [ours.ok("GET", "s"), {b"f": b"v"}, [b"a"]])

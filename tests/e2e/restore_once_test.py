@@ -93,7 +93,7 @@ def users_left():
         complete = cluster_page(target)["keyspaces"][0]["restore_id"]
         patch(target, "default", restore_id=complete - 1)
         quorate(target, "put", "old", "2")
-        contains(quorate(target, "restore", latest, "--once"), "1 users were added")
+        contains(quorate(target, "restore", latest, "--once"), "1 user was added")
         equal(values(target, "old"), [b"2"])
         equal(cluster_page(target)["keyspaces"][0]["restore_id"], complete)
 

@@ -1,6 +1,7 @@
 #include "cli/admin/keyspace.h"
 
 #include "base/err.h"
+#include "cli/plural.h"
 #include "cli/size_text.h"
 
 #include <string.h>
@@ -72,8 +73,9 @@ static void tell_of_reshard(const struct cluster_client *client, const json_t *k
     char scratch[24];
     if (client->output == CLI_TABLE && json_is_object(reshard)) {
         cluster_complain(
-            client, "%s is being resharded to %lld shards; quorate status shows how far it is",
-            cluster_field(keyspace, "name", scratch), (long long)cluster_number(reshard, "shards"));
+            client, "%s is being resharded to %lld %s; quorate status shows how far it is",
+            cluster_field(keyspace, "name", scratch), (long long)cluster_number(reshard, "shards"),
+            plural((uint64_t)cluster_number(reshard, "shards"), "shard", "shards"));
     }
 }
 
@@ -188,7 +190,8 @@ static void announce_drop(const struct keyspace_request *request)
     const int status = cluster_ask(&client, "POST", path, json_pack("[[s]]", "DBSIZE"), &answer);
     const json_t *count = json_array_get(json_object_get(answer, "results"), 0);
     if (json_is_integer(count)) {
-        (void)snprintf(amount, sizeof amount, "%lld keys", (long long)json_integer_value(count));
+        (void)snprintf(amount, sizeof amount, "%lld %s", (long long)json_integer_value(count),
+                       plural((uint64_t)json_integer_value(count), "key", "keys"));
     }
     if (status != 404 && status != 401 && status != Q_EUNAVAILABLE) {
         cluster_complain(&client, "dropping keyspace %s at %s with %s", request->name, client.http,

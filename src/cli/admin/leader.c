@@ -2,6 +2,7 @@
 
 #include "base/os/clock.h"
 #include "cli/member_addresses.h"
+#include "cli/plural.h"
 
 #include <poll.h>
 #include <string.h>
@@ -200,15 +201,18 @@ static bool wait_until_evicted(const struct leader_request *request, struct lead
         cluster_complain(client, "no node says what node %lld leads", (long long)request->node);
     } else if (out_count->movable > 0) {
         cluster_complain(client,
-                         "node %lld still leads %zu shards, the first is %lld. Each moves once "
+                         "node %lld still leads %zu %s, the first is %lld. Each moves once "
                          "another replica is up, has caught up, has room and is not evicted",
                          (long long)request->node, out_count->movable,
+                         plural(out_count->movable, "shard", "shards"),
                          (long long)out_count->first_movable);
     } else if (out_count->single > 0) {
         cluster_complain(client,
-                         "warning: node %lld has the only replica of %zu shards, which are down "
-                         "while it is. `quorate member drain` moves them",
-                         (long long)request->node, out_count->single);
+                         "warning: node %lld has the only replica of %zu %s down "
+                         "while it is. `quorate member drain` moves %s",
+                         (long long)request->node, out_count->single,
+                         plural(out_count->single, "shard, which is", "shards, which are"),
+                         plural(out_count->single, "it", "them"));
     }
     return is_known && out_count->movable == 0;
 }

@@ -3,6 +3,7 @@
 #include "base/os/clock.h"
 #include "cli/admin/quorum.h"
 #include "cli/locator.h"
+#include "cli/plural.h"
 
 #include <poll.h>
 
@@ -221,9 +222,10 @@ static void print_progress(const struct cluster_client *client,
                       (double)took_ms / 1000);
         return;
     }
-    (void)fprintf(client->errors, "node %lld is %s, holds replicas of %lld groups, %.1f s\n",
-                  (long long)number, cluster_field(node, "state", scratch),
-                  (long long)cluster_number(node, "load"), (double)took_ms / 1000);
+    (void)fprintf(
+        client->errors, "node %lld is %s, holds replicas of %lld %s, %.1f s\n", (long long)number,
+        cluster_field(node, "state", scratch), (long long)cluster_number(node, "load"),
+        plural((uint64_t)cluster_number(node, "load"), "group", "groups"), (double)took_ms / 1000);
 }
 
 /* Warns, and returns true, if the replacement of node `old` does not answer. */

@@ -3,6 +3,7 @@
 #include "base/os/clock.h"
 #include "cli/admin/keyspace.h"
 #include "cli/admin/reshard_forecast.h"
+#include "cli/plural.h"
 
 #include <poll.h>
 #include <string.h>
@@ -58,8 +59,9 @@ static void print_done(const struct reshard_request *request, int64_t shards, ui
 {
     const struct cluster_client *client = &request->client;
     if (client->output == CLI_TABLE) {
-        (void)fprintf(client->out, "keyspace %s has %lld shards now (%llu.%llu s)\n",
-                      request->keyspace, (long long)shards, (unsigned long long)(took_ms / 1000),
+        (void)fprintf(client->out, "keyspace %s has %lld %s now (%llu.%llu s)\n", request->keyspace,
+                      (long long)shards, plural((uint64_t)shards, "shard", "shards"),
+                      (unsigned long long)(took_ms / 1000),
                       (unsigned long long)(took_ms % 1000 / 100));
     } else if (client->output == CLI_PLAIN) {
         (void)fprintf(client->out, "%s\t%lld\t%llu\n", request->keyspace, (long long)shards,

@@ -8,6 +8,7 @@
 #include "cli/backup/backup_target.h"
 #include "cli/backup/backup_users.h"
 #include "cli/locator.h"
+#include "cli/plural.h"
 #include "cli/script_numbers.h"
 
 #include <poll.h>
@@ -120,14 +121,16 @@ void backup_print(const struct cluster_client *client, const struct backup_resul
     } else {
         const double mebibyte = 1024.0 * 1024.0;
         (void)fprintf(client->out,
-                      "%s is complete: %llu keys of %zu shards, %.1f MiB sent by the cluster, %.1f "
+                      "%s is complete: %llu %s of %zu %s, %.1f MiB sent by the cluster, %.1f "
                       "MiB taken from an earlier backup, %.1f s\n",
-                      result->path, (unsigned long long)result->keys, result->shards,
-                      (double)result->fetched / mebibyte, (double)result->reused / mebibyte,
-                      (double)result->ms / 1000);
+                      result->path, (unsigned long long)result->keys,
+                      plural(result->keys, "key", "keys"), result->shards,
+                      plural(result->shards, "shard", "shards"), (double)result->fetched / mebibyte,
+                      (double)result->reused / mebibyte, (double)result->ms / 1000);
         if (result->users > 0) {
-            (void)fprintf(client->out, "it holds %zu users with the hashes of their passwords\n",
-                          result->users);
+            (void)fprintf(client->out, "it holds %zu %s\n", result->users,
+                          plural(result->users, "user with the hash of its password",
+                                 "users with the hashes of their passwords"));
         }
     }
 }

@@ -5,6 +5,7 @@
 #include "cli/backup/backup_folder.h"
 #include "cli/backup/backup_target.h"
 #include "cli/backup/restore.h"
+#include "cli/plural.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -370,8 +371,8 @@ static bool verify_one(const struct series *series,
                       is_sound ? "verified" : "damaged");
     } else if (is_sound) {
         const double hours = ((double)clock_wall_ms() - (double)summary.cut_ms) / 3600000;
-        (void)fprintf(client->out, "%s is a sound backup of %" PRIu64 " key%s, %.1f hours old\n",
-                      path, summary.keys, summary.keys == 1 ? "" : "s", hours);
+        (void)fprintf(client->out, "%s is a sound backup of %" PRIu64 " %s, %.1f hours old\n", path,
+                      summary.keys, plural(summary.keys, "key", "keys"), hours);
     }
     return is_sound;
 }

@@ -10,8 +10,10 @@
 #include "cli/backup/deadline_shift.h"
 #include "cli/backup/restore_once.h"
 #include "cli/credentials.h"
+#include "cli/plural.h"
 
 #include <string.h>
+#include <unistd.h>
 
 /* A field that restore_survey adds to an entry in memory: the newest format that its records need.
  */
@@ -74,8 +76,9 @@ static void print_notes(const struct restore *restore, bool is_restored)
                       "a restore with --shift-deadlines keeps the keys that have expired since\n");
     }
     if (restore->users.added_count + restore->users.kept_count > 0) {
-        (void)fprintf(out, "%zu users were added, %zu were there already\n",
-                      restore->users.added_count, restore->users.kept_count);
+        (void)fprintf(out, "%zu %s added, %zu %s there already\n", restore->users.added_count,
+                      plural(restore->users.added_count, "user was", "users were"),
+                      restore->users.kept_count, plural(restore->users.kept_count, "was", "were"));
     }
 }
 
@@ -89,7 +92,7 @@ static void print_result(const struct restore *restore, bool is_restored)
     const char *at = json_string_value(json_object_get(restore->source->report, "at"));
     const bool differs = json_is_false(json_object_get(restore->source->report, "verified"));
     const char *verdict = differs ? "differs" : "verified";
-    const char *plural = written == 1 ? "" : "s";
+    const char *noun = plural(is_restored ? written : keys, "key", "keys");
     const char *and_verified = differs ? "" : " and verified";
     if (client->output == CLI_JSON) {
         print_json(restore, is_restored);
@@ -103,26 +106,26 @@ static void print_result(const struct restore *restore, bool is_restored)
             (void)snprintf(number, sizeof number, "number %lld", (long long)restore->number);
         }
         (void)fprintf(client->out,
-                      "keyspace %s (%s) is restored from %s%s: it holds %llu key%s; %llu "
+                      "keyspace %s (%s) is restored from %s%s: it holds %llu %s; %llu "
                       "more had expired\n",
-                      restore->name, number, directory, and_verified, written, plural, skipped);
+                      restore->name, number, directory, and_verified, written, noun, skipped);
     } else if (is_restored && restore->request->only_users) {
         (void)fprintf(client->out, "the users of %s are restored\n", directory);
     } else if (is_restored) {
         (void)fprintf(client->out,
-                      "%s is restored%s: the cluster holds %llu key%s, and their contents "
+                      "%s is restored%s: the cluster holds %llu %s, and their contents "
                       "are those of the backup; %llu more had expired\n",
-                      directory, and_verified, written, plural, skipped);
+                      directory, and_verified, written, noun, skipped);
     } else if (at != NULL) {
         (void)fprintf(client->out,
-                      "%s replays to a state of %llu key%s; `quorate backup --verify` also checks "
+                      "%s replays to a state of %llu %s; `quorate backup --verify` also checks "
                       "the files of other times\n",
-                      directory, keys, keys == 1 ? "" : "s");
+                      directory, keys, noun);
     } else {
         (void)fprintf(client->out,
-                      "%s is a sound backup of %llu key%s: all its files are what was "
+                      "%s is a sound backup of %llu %s: all its files are what was "
                       "written\n",
-                      directory, keys, keys == 1 ? "" : "s");
+                      directory, keys, noun);
     }
     if (client->output == CLI_TABLE) {
         print_notes(restore, is_restored);
@@ -500,6 +503,24 @@ uint64_t restore_backup_time_ms(const json_t *manifest)
     return time_ms;
 }
 
+static bool note_entry(void *has_entry, const struct object_entry *entry)
+{
+    (void)entry; /* Any one will do. */
+    *(bool *)has_entry = true;
+    return false;
+}
+
+/* False also for a directory that does not exist, and for a store that cannot be listed. */
+static bool is_empty(struct object_store *store)
+{
+    if (object_store_is_directory(store) && access(object_store_location(store), F_OK) != 0) {
+        return false;
+    }
+    bool has_entry = false;
+    const int err = object_store_list(store, &(struct object_query){0}, note_entry, &has_entry);
+    return err == Q_OK && !has_entry;
+}
+
 enum cli_exit restore_run(const struct restore_request *request, bool *out_is_base)
 {
     char error[OBJECT_ERROR_SIZE];
@@ -507,8 +528,15 @@ enum cli_exit restore_run(const struct restore_request *request, bool *out_is_ba
         backup_folder_open(request->directory, &request->storage, error, sizeof error);
     store = restore_once_find_begun(request, store);
     struct restore_source source = {.read = read_stored, .context = store};
-    source.manifest = store != NULL ? manifest_load(store, &source.id, error, sizeof error) : NULL;
-    if (source.manifest == NULL) {
+    const int err = store != NULL
+                        ? manifest_read(store, &source.manifest, &source.id, error, sizeof error)
+                        : Q_EIO;
+    if (err == Q_ENOTFOUND && is_empty(store)) {
+        cluster_complain(
+            &request->client,
+            "%s is empty, so it holds neither a backup nor an archive: check the location",
+            object_store_location(store));
+    } else if (err != Q_OK) {
         cluster_complain(&request->client, "%s", error);
     } else {
         source.time_ms = restore_backup_time_ms(source.manifest);

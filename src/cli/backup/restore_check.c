@@ -7,6 +7,7 @@
 #include "base/err.h"
 #include "cli/backup/live_sums.h"
 #include "cli/backup/restore.h"
+#include "cli/plural.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -122,9 +123,10 @@ static bool check_keyspace(struct restore *restore, struct cut_client *cuts, con
     const bool is_single = restore->name[0] != '\0';
     cluster_complain(
         &cuts->client,
-        "keyspace %s is NOT what the backup holds: %llu keys there, %llu here, or other "
+        "keyspace %s is NOT what the backup holds: %llu %s there, %llu here, or other "
         "contents%s",
-        name, (unsigned long long)there.keys, (unsigned long long)here.keys,
+        name, (unsigned long long)there.keys, plural(there.keys, "key", "keys"),
+        (unsigned long long)here.keys,
         is_single ? ""
                   : ". If clients have written meanwhile keep them away; then repeat the command");
     if (is_single) {

@@ -6,6 +6,7 @@
 #include "cli/admin/reshard.h"
 #include "cli/backup/restore.h"
 #include "cli/backup/restore_once.h"
+#include "cli/plural.h"
 #include "cli/script_numbers.h"
 
 #include <poll.h>
@@ -111,15 +112,15 @@ bool restore_first_is_empty(struct restore *restore, const char *name)
     }
     if (keys > 0 && restore->name[0] != '\0') {
         cluster_complain(client,
-                         "keyspace %s exists and holds %lld key%s. Nothing was changed: delete "
+                         "keyspace %s exists and holds %lld %s. Nothing was changed: delete "
                          "them first, or choose another name with --as",
-                         name, (long long)keys, keys == 1 ? "" : "s");
+                         name, (long long)keys, plural((uint64_t)keys, "key", "keys"));
     } else if (keys > 0) {
         cluster_complain(
             client,
-            "the cluster is not empty: keyspace %s holds %lld key%s. A backup is "
+            "the cluster is not empty: keyspace %s holds %lld %s. A backup is "
             "restored into a new cluster: start one, or delete these keys first" SINGLE_HINT,
-            name, (long long)keys, keys == 1 ? "" : "s");
+            name, (long long)keys, plural((uint64_t)keys, "key", "keys"));
     }
     return keys == 0;
 }

@@ -11,6 +11,7 @@
 #include "cli/export/export_guard.h"
 #include "cli/follow/checkpoint.h"
 #include "cli/import/import_source.h"
+#include "cli/plural.h"
 #include "wire/rdb/file.h"
 
 #include <errno.h>
@@ -299,9 +300,9 @@ enum cli_exit export_report(const struct exporting *exporting, const char *targe
     }
     if (encoder->with_siblings > 0) {
         cluster_complain(client,
-                         "warning: %" PRIu64 " keys had concurrent values; each has the one that a "
+                         "warning: %" PRIu64 " %s had concurrent values; each has the one that a "
                          "read returns",
-                         encoder->with_siblings);
+                         encoder->with_siblings, plural(encoder->with_siblings, "key", "keys"));
     }
     for (size_t i = 0; i < json_array_size(exporting->unnumbered); i++) {
         const char *name = json_string_value(json_array_get(exporting->unnumbered, i));
@@ -323,10 +324,13 @@ enum cli_exit export_report(const struct exporting *exporting, const char *targe
             encoder->keys, encoder->expired, exporting->job_count, exporting->function_count);
     } else {
         (void)fprintf(out,
-                      "exported %" PRIu64 " keys of %zu keyspaces and %zu function libraries to "
-                      "%s; %" PRIu64 " more keys had expired\n",
-                      encoder->keys, exporting->job_count, exporting->function_count, target,
-                      encoder->expired);
+                      "exported %" PRIu64 " %s of %zu %s and %zu function %s to %s; %" PRIu64
+                      " more %s had expired\n",
+                      encoder->keys, plural(encoder->keys, "key", "keys"), exporting->job_count,
+                      plural(exporting->job_count, "keyspace", "keyspaces"),
+                      exporting->function_count,
+                      plural(exporting->function_count, "library", "libraries"), target,
+                      encoder->expired, plural(encoder->expired, "key", "keys"));
     }
     return json_array_size(exporting->unnumbered) == 0 ? CLI_OK : CLI_ERROR;
 }

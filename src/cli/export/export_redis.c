@@ -9,6 +9,7 @@
 #include "cli/follow/closing.h"
 #include "cli/follow/masters.h"
 #include "cli/import/write_digest.h"
+#include "cli/plural.h"
 #include "cli/resp_batch.h"
 #include "core/cluster/slot.h"
 
@@ -248,9 +249,10 @@ static bool may_flush(struct target *target)
         if (objection != NULL) {
             target->is_refused = true;
             cluster_complain(&target->exporting->request->client,
-                             "--flush would delete the %" PRId64 " keys of database %" PRId64
+                             "--flush would delete the %" PRId64 " %s of database %" PRId64
                              " at %s, but %s",
-                             keys, database, target->redis->address, objection);
+                             keys, plural((uint64_t)keys, "key", "keys"), database,
+                             target->redis->address, objection);
         }
     }
     return !target->is_refused || fail(target, "nothing was done. --force deletes them anyway");
@@ -287,8 +289,8 @@ static bool flush_keys(struct target *target)
     }
     for (struct bytes info = last_reply(target); next_replaced(target, &info, &database, &keys);) {
         cluster_complain(&exporting->request->client,
-                         "deleting the %" PRId64 " keys of database %" PRId64 " at %s", keys,
-                         database, target->redis->address);
+                         "deleting the %" PRId64 " %s of database %" PRId64 " at %s", keys,
+                         plural((uint64_t)keys, "key", "keys"), database, target->redis->address);
     }
     const char *name = is_all ? "FLUSHALL" : "FLUSHDB";
     const struct bytes words[] = {bytes_of_text(name), bytes_of_text("ASYNC")};
@@ -522,8 +524,9 @@ static bool has_all_keys(struct target *target)
         if (!has_all) {
             cluster_complain(&exporting->request->client,
                              "database %" PRIu64 " of the target counts %" PRId64
-                             " keys fewer than it was sent",
-                             exporting->jobs[i].database, target->missing[i]);
+                             " %s fewer than it was sent",
+                             exporting->jobs[i].database, target->missing[i],
+                             plural((uint64_t)target->missing[i], "key", "keys"));
         }
     }
     return has_all;

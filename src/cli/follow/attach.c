@@ -3,6 +3,7 @@
 #include "base/os/clock.h"
 #include "cli/follow/follower.h"
 #include "cli/import/import_state.h"
+#include "cli/plural.h"
 
 /* A master with less than this share of its copied keys has probably lost its data. */
 #define NEARLY_EMPTY_DIVISOR 10
@@ -51,10 +52,10 @@ static int check_keyspace(struct follower *follower, unsigned database)
     if (result == Q_OK && count > (has_head ? 1 : 0)) {
         return target_fail(
             target, Q_EEXIST,
-            "keyspace %s has %lld key%s, and --follow needs an empty one for database "
+            "keyspace %s has %lld %s, and --follow needs an empty one for database "
             "%u. %s, or empty it with FLUSHDB",
             checkpoint_keyspace(checkpoint, target, database, scratch), (long long)count,
-            count == 1 ? "" : "s", database,
+            plural((uint64_t)count, "key", "keys"), database,
             is_first ? "Name another with --keyspace"
                      : "Give it another number with `quorate keyspace alter NAME --number N`");
     }
@@ -332,8 +333,8 @@ static int flush_keyspace(struct follower *follower, unsigned database)
     if (result != Q_OK) {
         return result;
     }
-    follower_say(follower, "deleting the %lld keys of the earlier copy in keyspace %s",
-                 (long long)count,
+    follower_say(follower, "deleting the %lld %s of the earlier copy in keyspace %s",
+                 (long long)count, plural((uint64_t)count, "key", "keys"),
                  checkpoint_keyspace(&follower->checkpoint, &follower->target, database, scratch));
     return ask_keyspace(follower, database, "FLUSHDB", &count);
 }

@@ -4,6 +4,7 @@
 #include "base/os/clock.h"
 #include "cli/follow/link.h"
 #include "cli/import/redis_traits.h"
+#include "cli/plural.h"
 
 #include <poll.h>
 
@@ -109,17 +110,21 @@ int completeness_check_counts(struct observer *observer, struct lanes *lanes, js
         const unsigned database = lanes->spaces[i].database;
         if (copied[i].lasting < wanted[i].lasting) {
             return target_fail(lanes->target, Q_ESTALE,
-                               "database %u has %lld keys without expiry, but its keyspace has "
-                               "only %lld keys without expiry",
+                               "database %u has %lld %s without expiry, but its keyspace has "
+                               "only %lld %s without expiry",
                                database, (long long)wanted[i].lasting,
-                               (long long)copied[i].lasting);
+                               plural((uint64_t)wanted[i].lasting, "key", "keys"),
+                               (long long)copied[i].lasting,
+                               plural((uint64_t)copied[i].lasting, "key", "keys"));
         }
         /* Redis counts an expired key until it deletes it, so a lower total is no proof of loss. */
         if (copied[i].keys < wanted[i].keys) {
+            const uint64_t more = (uint64_t)(wanted[i].keys - copied[i].keys);
             cluster_complain(lanes->target->client,
-                             "warning: database %u counts %lld more keys than its keyspace. They "
+                             "warning: database %u counts %lld more %s than its keyspace. %s "
                              "may have expired; --verify-only names any that are missing",
-                             database, (long long)(wanted[i].keys - copied[i].keys));
+                             database, (long long)more, plural(more, "key", "keys"),
+                             plural(more, "It", "They"));
         }
     }
     return result;

@@ -15,6 +15,7 @@
 #include "cli/follow/observer.h"
 #include "cli/import/import_state.h"
 #include "cli/import/write_digest.h"
+#include "cli/plural.h"
 
 #include <poll.h>
 
@@ -299,7 +300,7 @@ static void print_sentence(const struct cut_over *cut_over, uint64_t paused_ms)
     (void)fprintf(out, "%s, which stays closed to writes%s", request->source->address,
                   closing_leaves_scripts(&cut_over->closing) ? " other than scripts" : "");
     if (replicas > 0) {
-        (void)fprintf(out, ", with its %zu replica%s", replicas, replicas == 1 ? "" : "s");
+        (void)fprintf(out, ", with its %zu %s", replicas, plural(replicas, "replica", "replicas"));
     }
     (void)fprintf(out, " (--reopen undoes that%s). Point the clients at Quorate now\n",
                   replicas > 0 || closing_refuses(&cut_over->closing)
@@ -406,9 +407,10 @@ enum cli_exit reopen_run(const struct follow_request *request)
         (void)fprintf(client->out, "reopened\t%zu\n", closing.count);
     } else {
         (void)fprintf(client->out,
-                      "reopened %zu server%s of %s. What clients wrote to Quorate is not there "
+                      "reopened %zu %s of %s. What clients wrote to Quorate is not there "
                       "until you export it; do that before they write to the source\n",
-                      closing.count, closing.count == 1 ? "" : "s", request->source->address);
+                      closing.count, plural(closing.count, "server", "servers"),
+                      request->source->address);
     }
     closing_deinit(&closing);
     masters_close(masters);

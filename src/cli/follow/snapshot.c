@@ -2,6 +2,7 @@
 #include "base/err.h"
 #include "base/os/clock.h"
 #include "cli/follow/follower.h"
+#include "cli/plural.h"
 #include "cli/rdb/rdb_loader.h"
 
 #define MEBIBYTE (1024.0 * 1024.0)
@@ -144,8 +145,8 @@ int snapshot_load(struct follower *follower, struct stream *stream)
         snapshot.result = next_piece(&snapshot);
     }
     if (snapshot.result == Q_OK) {
-        follower_say(follower, "loaded %llu keys of %s", (unsigned long long)snapshot.loader.keys,
-                     address);
+        follower_say(follower, "loaded %llu %s of %s", (unsigned long long)snapshot.loader.keys,
+                     plural(snapshot.loader.keys, "key", "keys"), address);
     }
     return snapshot.result;
 }

@@ -4,6 +4,7 @@
 #include "base/os/heap.h"
 #include "cli/follow/observer.h"
 #include "cli/import/import_state.h"
+#include "cli/plural.h"
 #include "cli/shell/shell.h"
 
 void import_complain(const struct import *import, const char *error)
@@ -106,12 +107,12 @@ static enum cli_exit may_begin(struct import *import)
         return CLI_OK;
     }
     cluster_complain(&request->client,
-                     "keyspace %s has %llu keys, and nothing was done. To keep the source's keys "
+                     "keyspace %s has %llu %s, and nothing was done. To keep the source's keys "
                      "apart from them, name an empty one with --keyspace. --replace lets the "
                      "source's keys take the place of those of the same name, also to go on after "
                      "an import that broke off, and --prune then deletes the others; --skip leaves "
                      "every key that is there as it is",
-                     import->reader.label, (unsigned long long)count);
+                     import->reader.label, (unsigned long long)count, plural(count, "key", "keys"));
     return CLI_CONDITION_FAILED;
 }
 

@@ -4,6 +4,7 @@
 #include "base/os/heap.h"
 #include "cli/follow/checkpoint.h"
 #include "cli/import/import.h"
+#include "cli/plural.h"
 #include "cli/resp_batch.h"
 
 struct page {
@@ -132,16 +133,18 @@ bool import_announce_pruning(const struct import *import, bool is_forced)
     }
     if (is_forced || import->absent <= import->scanned / 2) {
         cluster_complain(&import->request->client,
-                         "--prune will delete %llu of the %llu keys of keyspace %s at %s",
+                         "--prune will delete %llu of the %llu %s of keyspace %s at %s",
                          (unsigned long long)import->absent, (unsigned long long)import->scanned,
-                         import->reader.label, import->reader.locator->address);
+                         plural(import->scanned, "key", "keys"), import->reader.label,
+                         import->reader.locator->address);
         return true;
     }
     cluster_complain(&import->request->client,
-                     "--prune would delete %llu of the %llu keys of keyspace %s, which %s lacks, "
+                     "--prune would delete %llu of the %llu %s of keyspace %s, which %s lacks, "
                      "and nothing was done. If that is the right source, and not just one master "
                      "of a Redis Cluster, add --force",
                      (unsigned long long)import->absent, (unsigned long long)import->scanned,
-                     import->reader.label, import->source->name);
+                     plural(import->scanned, "key", "keys"), import->reader.label,
+                     import->source->name);
     return false;
 }

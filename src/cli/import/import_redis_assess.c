@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "cli/import/import_redis_private.h"
 #include "cli/import/redis_traits.h"
+#include "cli/plural.h"
 #include "db/command.h"
 
 #include <stdarg.h>
@@ -373,9 +374,12 @@ static enum cli_exit report(const struct assessment *assessment,
         cluster_print_json(json, client->out);
         json_decref(json);
     } else if (client->output == CLI_TABLE) {
-        (void)fprintf(client->out, "checked %llu keys, %.1f MiB: %zu blockers, %zu warnings\n",
-                      (unsigned long long)assessment->keys, (double)assessment->bytes / 1024 / 1024,
-                      blockers, json_array_size(assessment->findings) - blockers);
+        const size_t warnings = json_array_size(assessment->findings) - blockers;
+        (void)fprintf(client->out, "checked %llu %s, %.1f MiB: %zu %s, %zu %s\n",
+                      (unsigned long long)assessment->keys, plural(assessment->keys, "key", "keys"),
+                      (double)assessment->bytes / 1024 / 1024, blockers,
+                      plural(blockers, "blocker", "blockers"), warnings,
+                      plural(warnings, "warning", "warnings"));
     }
     return blockers > 0 ? CLI_ERROR : CLI_OK;
 }

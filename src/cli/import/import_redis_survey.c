@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "cli/import/import_redis_private.h"
 #include "cli/import/redis_traits.h"
+#include "cli/plural.h"
 #include "core/cluster/slot.h"
 
 #include <stdio.h>
@@ -306,8 +307,10 @@ static int judge_counts(struct redis *redis, struct bytes info, uint64_t seen)
     if (redis->change_digest != 0 && redis->change_digest == digest_changes(info) &&
         seen < (uint64_t)wanted) {
         (void)snprintf(redis->source.error, IMPORT_ERROR_SIZE,
-                       "%s counts %lld keys without expiry, but SCAN has listed only %llu keys",
-                       redis->source.name, (long long)wanted, (unsigned long long)seen);
+                       "%s counts %lld %s without expiry, but SCAN has listed only %llu %s",
+                       redis->source.name, (long long)wanted,
+                       plural((uint64_t)wanted, "key", "keys"), (unsigned long long)seen,
+                       plural(seen, "key", "keys"));
         return Q_EPROTO;
     }
     int64_t number = 0;

@@ -1,5 +1,6 @@
 #include "base/cursor.h"
 #include "cli/import/import.h"
+#include "cli/plural.h"
 #include "cli/terminal.h"
 
 typedef unsigned long long wide;
@@ -32,7 +33,8 @@ static void append_not_imported(struct buf *out, const json_t *others)
                           cluster_field(other, kind, scratch));
         const int64_t keys = cluster_number(other, "keys");
         if (keys > 0) {
-            buf_append_format(out, " (%lld %s)", (long long)keys, keys == 1 ? "key" : "keys");
+            buf_append_format(out, " (%lld %s)", (long long)keys,
+                              plural((uint64_t)keys, "key", "keys"));
         }
     }
 }
@@ -51,11 +53,13 @@ static void write_verdict(const struct import *import, struct buf *out)
         buf_append_text(out, "; ");
     }
     if (check->same == keys && import->extra.count == 0) {
-        buf_append_format(out, "all %llu keys of %s are in keyspace %s, with the same contents",
-                          keys, source->name, keyspace);
+        buf_append_format(out, "%s %llu %s of %s %s in keyspace %s, with the same contents",
+                          plural(keys, "the", "all"), keys, plural(keys, "key", "keys"),
+                          source->name, plural(keys, "is", "are"), keyspace);
     } else {
-        buf_append_format(out, "of %llu keys of %s %llu are in keyspace %s with the same contents",
-                          keys, source->name, (wide)check->same, keyspace);
+        buf_append_format(out, "of %llu %s of %s %llu %s in keyspace %s with the same contents",
+                          keys, plural(keys, "key", "keys"), source->name, (wide)check->same,
+                          plural(check->same, "is", "are"), keyspace);
     }
     if (check->different.count > 0) {
         buf_append_format(out, ", %llu with others", (wide)check->different.count);
@@ -71,7 +75,8 @@ static void write_verdict(const struct import *import, struct buf *out)
         append_examples(out, &import->changing);
     }
     if (import->pruned > 0) {
-        buf_append_format(out, "; deleted %llu keys that the source lacks", (wide)import->pruned);
+        buf_append_format(out, "; deleted %llu %s that the source lacks", (wide)import->pruned,
+                          plural(import->pruned, "key", "keys"));
     }
     for (size_t i = 0; i < source->left_count; i++) {
         const struct import_left *left = &source->left[i];
@@ -80,7 +85,8 @@ static void write_verdict(const struct import *import, struct buf *out)
                           left->count > 1 ? ", ..." : "");
     }
     if (import->others > 0) {
-        buf_append_format(out, "; the keyspace has %llu other keys", (wide)import->others);
+        buf_append_format(out, "; the keyspace has %llu other %s", (wide)import->others,
+                          plural(import->others, "key", "keys"));
     }
     append_not_imported(out, source->not_imported);
 }
@@ -182,12 +188,15 @@ static void print_notes(const struct import *import)
     const struct cluster_client *client = &import->request->client;
     const struct import_writer *writer = &import->writer;
     if (writer->kept > 0) {
-        cluster_complain(client, "%llu keys were there before, and are as they were",
-                         (wide)writer->kept);
+        cluster_complain(client, "%llu %s there before, and %s", (wide)writer->kept,
+                         plural(writer->kept, "key was", "keys were"),
+                         plural(writer->kept, "is as it was", "are as they were"));
     }
     if (writer->refused > 0) {
-        cluster_complain(client, "%llu keys were refused, the first one, %s, with: %s",
-                         (wide)writer->refused, writer->refused_key, writer->refusal);
+        cluster_complain(
+            client, "%llu %s %s, with: %s", (wide)writer->refused,
+            plural(writer->refused, "key was refused,", "keys were refused, the first one,"),
+            writer->refused_key, writer->refusal);
     }
     if (import->extra.count > 0 && import->request->replaces) {
         cluster_complain(client, "--prune deletes the keys that the source lacks");

@@ -4,6 +4,7 @@
 #include "cli/admin/user.h"
 #include "cli/credentials.h"
 #include "cli/import/import_redis_private.h"
+#include "cli/plural.h"
 #include "cli/terminal.h"
 #include "cli/text_file.h"
 
@@ -352,12 +353,13 @@ static enum cli_exit report(const struct cluster_client *client, const json_t *r
     const size_t refused = json_array_size(json_object_get(result, "refused"));
     if (client->output == CLI_JSON) {
         cluster_print_json(result, client->out);
+    } else if (client->output == CLI_PLAIN) {
+        (void)fprintf(client->out, "imported\t%zu\nkept\t%zu\nrefused\t%zu\n", imported, kept,
+                      refused);
     } else {
-        (void)fprintf(client->out,
-                      client->output == CLI_PLAIN
-                          ? "imported\t%zu\nkept\t%zu\nrefused\t%zu\n"
-                          : "imported %zu users; %zu were there already, %zu were refused\n",
-                      imported, kept, refused);
+        (void)fprintf(client->out, "imported %zu %s; %zu %s there already, %zu %s refused\n",
+                      imported, plural(imported, "user", "users"), kept,
+                      plural(kept, "was", "were"), refused, plural(refused, "was", "were"));
     }
     if (user_default_is_open(client)) {
         cluster_complain(client, "warning: the cluster is open to all: the user default needs no "

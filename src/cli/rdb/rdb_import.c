@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "cli/import/import.h"
 #include "cli/import/import_state.h"
+#include "cli/plural.h"
 #include "cli/progress.h"
 #include "cli/rdb/rdb_loader.h"
 #include "cli/rdb/rdb_prune.h"
@@ -96,9 +97,9 @@ static enum cli_exit check_keyspace(const struct importing *importing,
     }
     if (count > 0) {
         cluster_complain(client,
-                         "keyspace %s has %" PRId64 " keys. Name an empty one with --keyspace, or "
+                         "keyspace %s has %" PRId64 " %s. Name an empty one with --keyspace, or "
                          "let --replace overwrite the keys that the file has too",
-                         keyspace, count);
+                         keyspace, count, plural((uint64_t)count, "key", "keys"));
         return CLI_CONDITION_FAILED;
     }
     return CLI_OK;
@@ -192,21 +193,24 @@ static void print_sentence(const struct importing *importing)
 {
     const struct rdb_loader *loader = &importing->loader;
     FILE *out = importing->request->client.out;
-    (void)fprintf(out,
-                  "imported %" PRIu64 " keys of %zu databases from %s in %.1f s; %" PRIu64
-                  " more had expired",
-                  loader->keys, json_array_size(importing->filled), importing->request->path,
-                  (double)progress_ms(&importing->progress) / 1000, loader->expired);
+    (void)fprintf(
+        out, "imported %" PRIu64 " %s of %zu %s from %s in %.1f s; %" PRIu64 " more had expired",
+        loader->keys, plural(loader->keys, "key", "keys"), json_array_size(importing->filled),
+        plural(json_array_size(importing->filled), "database", "databases"),
+        importing->request->path, (double)progress_ms(&importing->progress) / 1000,
+        loader->expired);
     if (importing->pruning.pruned > 0) {
-        (void)fprintf(out, "; deleted %" PRIu64 " keys that the file lacks",
-                      importing->pruning.pruned);
+        (void)fprintf(out, "; deleted %" PRIu64 " %s that the file lacks",
+                      importing->pruning.pruned, plural(importing->pruning.pruned, "key", "keys"));
     }
     if (loader->functions > 0) {
-        (void)fprintf(out, "; %" PRIu64 " function libraries were %s", loader->functions,
+        (void)fprintf(out, "; %" PRIu64 " function %s %s", loader->functions,
+                      plural(loader->functions, "library was", "libraries were"),
                       loader->skips_functions ? "left out" : "loaded");
     }
     if (loader->module_keys > 0) {
-        (void)fprintf(out, "; %" PRIu64 " keys of modules were left out", loader->module_keys);
+        (void)fprintf(out, "; %" PRIu64 " %s left out", loader->module_keys,
+                      plural(loader->module_keys, "key of a module was", "keys of modules were"));
     }
     for (size_t i = 0; i < json_array_size(importing->left_out); i++) {
         (void)fprintf(out, "%s %lld", i == 0 ? "; not imported without --all: database" : ",",

@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "cli/import/import.h"
+#include "cli/plural.h"
 
 #include <stdlib.h>
 
@@ -154,13 +155,15 @@ static enum cli_exit prune_keyspace(struct rdb_pruning *pruning, uint64_t databa
     } else if (!scan_keyspace(pruning, &import, is_dry)) {
         code = CLI_ERROR;
     } else if (request->slots == NULL && import.others > 0) {
-        cluster_complain(
-            &request->client,
-            "%s may be the file of one master of a Redis Cluster: %llu keys of keyspace "
-            "%s are in slots for which it has no keys, and %s. Name the master's slots "
-            "as CLUSTER NODES does, or give --slots 0-16383 for a stand-alone server",
-            request->path, (unsigned long long)import.others, import.reader.label,
-            is_dry ? "nothing was done" : "were not deleted");
+        cluster_complain(&request->client,
+                         "%s may be the file of one master of a Redis Cluster: %llu %s of keyspace "
+                         "%s %s in slots for which it has no keys, and %s. Name the master's slots "
+                         "as CLUSTER NODES does, or give --slots 0-16383 for a stand-alone server",
+                         request->path, (unsigned long long)import.others,
+                         plural(import.others, "key", "keys"), import.reader.label,
+                         plural(import.others, "is", "are"),
+                         is_dry ? "nothing was done"
+                                : plural(import.others, "was not deleted", "were not deleted"));
         code = CLI_CONDITION_FAILED;
     } else if (is_dry) {
         import.scanned -= import.others;

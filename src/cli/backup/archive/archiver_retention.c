@@ -4,6 +4,7 @@
 #include "cli/backup/archive/archiver_private.h"
 #include "cli/backup/archive/boot_clock.h"
 #include "cli/backup/archive/retention_store.h"
+#include "cli/plural.h"
 
 #include <inttypes.h>
 
@@ -27,7 +28,7 @@ static const char *duration_text(uint64_t duration_ms, char out[DURATION_TEXT_SI
     }
     const uint64_t count = duration_ms / units[unit].ms;
     (void)snprintf(out, DURATION_TEXT_SIZE, "%" PRIu64 " %s%s", count, units[unit].name,
-                   count == 1 ? "" : "s");
+                   plural(count, "", "s"));
     return out;
 }
 

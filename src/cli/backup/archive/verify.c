@@ -6,6 +6,7 @@
 #include "cli/backup/archive/inspect.h"
 #include "cli/backup/archive/objects.h"
 #include "cli/backup/manifest.h"
+#include "cli/plural.h"
 
 #include <inttypes.h>
 
@@ -171,10 +172,11 @@ static void print_result(const struct verification *check, bool is_verified)
         cluster_print_json(json, client->out);
         json_decref(json);
     } else if (is_verified) {
-        (void)fprintf(
-            client->out, "%s is a sound archive up to %s: %zu %s, and %" PRIu64 " log entries\n",
-            location, archive_time_text(catalog_latest_ms(catalog), time), catalog->base_count,
-            catalog->base_count == 1 ? "base" : "bases", check->entry_count);
+        (void)fprintf(client->out,
+                      "%s is a sound archive up to %s: %zu %s, and %" PRIu64 " log %s\n", location,
+                      archive_time_text(catalog_latest_ms(catalog), time), catalog->base_count,
+                      plural(catalog->base_count, "base", "bases"), check->entry_count,
+                      plural(check->entry_count, "entry", "entries"));
     }
 }
 

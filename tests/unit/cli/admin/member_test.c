@@ -144,7 +144,7 @@ TEST(a_drain_tells_its_quorums_asks_and_waits_until_nothing_is_held)
     EXPECT(strncmp(canned.requests[1], "POST /v1/cluster/nodes/2/drain HTTP/1.1\r\n", 41) == 0);
     EXPECT(strstr(canned.requests[1], "\r\nContent-Type: application/json\r\n") != NULL);
     EXPECT(strstr(outcome.errors, "node 2 is draining, holds replicas of 2 groups") != NULL);
-    EXPECT(strstr(outcome.errors, "node 2 is draining, holds replicas of 1 groups") != NULL);
+    EXPECT(strstr(outcome.errors, "node 2 is draining, holds replicas of 1 group,") != NULL);
     EXPECT(strstr(outcome.errors, "node 2 is draining, holds replicas of 0 groups") != NULL);
     EXPECT(canned.served == 7);
     forget(&outcome);
