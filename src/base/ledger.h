@@ -131,8 +131,8 @@ bool ledger_reserve(struct memory_ledger *ledger,
 bool ledger_is_waiting(struct memory_ledger *ledger, ledger_claim_id id);
 /* Keeps the grant of a command that is making progress. False: it has none. */
 bool ledger_renew(struct memory_ledger *ledger, ledger_claim_id id);
-/* For a command that holds little now. If its grant holds a compaction back, the claim waits again,
- * behind that compaction, and the result is true. */
+/* For a command that can pause. If its grant holds a compaction back, the claim waits again, behind
+ * that compaction, and the result is true. */
 bool ledger_yield(struct memory_ledger *ledger, ledger_claim_id id);
 /* An unknown claim is fine. */
 void ledger_release(struct memory_ledger *ledger, ledger_claim_id id);

@@ -11,9 +11,6 @@
 #include "net/listener.h"
 #include "wire/frame.h"
 
-/* A frame's flag: it asks who listens at the peer port, or answers that on the same connection. */
-#define FRAME_IDENTIFY 0x02U
-
 struct peer_input;
 
 struct peer_input_options {

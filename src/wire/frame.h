@@ -34,6 +34,8 @@
 #define FRAME_BODY_MAX    (FRAME_SIZE_MAX - FRAME_HEADER_SIZE)
 /* A flag: the frame travels on a control connection. */
 #define FRAME_CONTROL 0x01U
+/* A flag: the frame asks who listens at the peer port, or answers that on the same connection. */
+#define FRAME_IDENTIFY 0x02U
 
 struct frame {
     uint8_t flags; /* For the transport. */

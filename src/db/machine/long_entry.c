@@ -188,7 +188,7 @@ int long_entry_yield_grant(struct long_entry *run)
 {
     const struct meter *meter = &run->machine->meter;
     const ledger_claim_id claim = meter->claim;
-    struct memory_ledger *ledger = meter->node != NULL ? meter->node->ledger : NULL;
+    struct memory_ledger *ledger = meter_ledger(meter->node);
     if (ledger != NULL && claim != 0 && !run->is_cancelled &&
         meter_used(run->machine) <= meter->limit / YIELDING_PART) {
         const uint64_t granted = ledger_room(ledger, claim);

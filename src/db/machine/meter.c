@@ -76,14 +76,14 @@ uint64_t meter_used(const struct machine *machine)
 
 /* ---- reserving ---- */
 
-static struct memory_ledger *ledger_of(const struct command_memory *node)
+struct memory_ledger *meter_ledger(const struct command_memory *node)
 {
     return node != NULL ? node->ledger : NULL;
 }
 
 static uint64_t measure_unused(const struct command_memory *node)
 {
-    return ledger_of(node) != NULL ? ledger_unused(node->ledger) : 0;
+    return meter_ledger(node) != NULL ? ledger_unused(node->ledger) : 0;
 }
 
 bool meter_reserve(const struct command_memory *node,
@@ -91,7 +91,7 @@ bool meter_reserve(const struct command_memory *node,
                    uint64_t bytes,
                    uint64_t allocated)
 {
-    if (ledger_of(node) == NULL) {
+    if (meter_ledger(node) == NULL) {
         return true;
     }
     if (claim == 0) {

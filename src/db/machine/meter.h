@@ -98,6 +98,8 @@ uint64_t meter_written(const struct overlay *overlay);
 uint64_t meter_used(const struct machine *machine);
 /* For meter_fits (machine_private.h). */
 bool meter_check(struct machine *machine, uint64_t extra);
+/* The node's ledger; NULL if `node` is NULL or has none. */
+struct memory_ledger *meter_ledger(const struct command_memory *node);
 /* ledger_reserve, or without a claim, ledger_take. `node` may be NULL. */
 bool meter_reserve(const struct command_memory *node,
                    ledger_claim_id claim,

@@ -65,9 +65,9 @@ struct node_options {
     size_t apply_size_max;    /* Applied in one go; 0 = APPLY_BYTES_MAX. */
     size_t inflight_max;      /* Appends under way to one follower; 0 = INFLIGHT_MESSAGES_MAX. */
     size_t parked_max;        /* Requests waiting for anything; past it BUSY. */
+    size_t waiting_bytes_max; /* Bytes of waiting requests; 0 = WAITING_BYTES_MAX. */
     size_t changes_bytes_max; /* Of changes remembered for watchers; 0 = CHANGES_BYTES_MAX. */
     size_t log_pending_max;   /* Bytes that wait for the log device; 0 = LOG_PENDING_MAX. */
-    size_t waiting_bytes_max; /* Their bytes in sum, or one; 0 = WAITING_BYTES_MAX. */
     size_t window_bytes_max;  /* Unacknowledged, of one stream to a peer; 0 = its own default. */
     size_t pieces_bytes_max;  /* Of large messages that wait for one peer; 0 = their default. */
     /* Bytes of stream entries kept for moving readers; 0 = STREAM_HISTORY_BYTES_MAX. */
@@ -102,7 +102,7 @@ struct node_options {
     uint32_t founding_wait_ms; /* For members of an existing cluster to connect. */
     /* A listed node whose disk was lost comes back as a new one; else it waits for its old disk. */
     bool rejoin;
-    /* A node that finds its list in use by a cluster without it joins that; else it says so. */
+    /* An empty node joins a cluster that a listed node knows, under a new number (--auto-join). */
     bool joins_formed;
     /* The cluster takes nobody in who was not invited (node_invite), but for one in the place of a
      * member that has lost its disk. The same on all nodes. */
@@ -150,7 +150,7 @@ struct node_options {
     uint64_t first_cell;
     char zone[CLUSTER_NAME_SIZE_MAX]; /* For the spread of replicas; may be empty. */
     bool is_in_jar; /* It is looked at, and will not run: node/offline/rescue_jar.h. */
-    /* Borrowed; NULL = none. `own`, `rebuilds_map` and `joins_formed` need one. */
+    /* Borrowed; NULL = none. `own` and `rebuilds_map` need one. */
     const struct node_policy *policy;
     struct own_keyspace own; /* That the cluster is to have besides the first one. */
     /* For tests: the node behaves like a program that supports no newer cluster version than this;

@@ -6,7 +6,7 @@
 #include "base/os/clock.h"
 #include "cli/cli_tls.h"
 #include "cli/socket.h"
-#include "net/peer_input.h"
+#include "wire/frame.h"
 
 #include <stdio.h>
 

@@ -322,8 +322,7 @@ static bool yields_to_compaction(struct coordination *transaction, struct memory
         transaction->yields_at_ms = now_ms_of(transaction) + HOLD_COMPACTION_MS;
     } else if (now_ms_of(transaction) >= transaction->yields_at_ms) {
         transaction->yields_at_ms = 0;
-        workspace_release_memory(&transaction->workspace);
-        return true;
+        return ledger_yield(ledger, transaction->workspace.claim);
     }
     return false;
 }
