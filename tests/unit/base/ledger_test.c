@@ -110,6 +110,21 @@ TEST(claims_are_granted_in_order_and_a_compaction_is_overtaken_once)
     EXPECT(compaction->used == 0 && ledger_renew(&ledger, 2) && ledger_is_waiting(&ledger, 3));
 }
 
+TEST(a_grant_yields_only_to_a_compaction_and_returns_after_it_ahead_of_later_claims)
+{
+    open_ledger(0);
+    EXPECT(ledger_reserve(&ledger, 1, LIMIT, 0) && !ledger_yield(&ledger, 1));
+    EXPECT(!ledger_reserve(&ledger, 2, LIMIT, 0));
+    ledger.compaction_wanted = 2000;
+    tick(1);
+    EXPECT(compaction->used == 0 && !ledger_yield(&ledger, 2) && ledger_yield(&ledger, 1));
+    tick(5);
+    EXPECT(compaction->used == 2000 && ledger_is_waiting(&ledger, 1));
+    compaction->used = 0;
+    tick(2);
+    EXPECT(ledger_renew(&ledger, 1) && ledger_is_waiting(&ledger, 2));
+}
+
 TEST(other_shards_keep_their_cache_during_a_compaction_and_their_room_beside_a_transaction)
 {
     const ledger_claim_id transaction = ledger_claim_of(CLAIM_TRANSACTION, 7);
@@ -153,6 +168,7 @@ TEST_MAIN(
     CASE(a_grant_that_is_not_used_yet_does_not_hide_unreported_memory),
     CASE(a_claim_that_can_never_fit_waits_only_for_what_can_be_freed),
     CASE(claims_are_granted_in_order_and_a_compaction_is_overtaken_once),
+    CASE(a_grant_yields_only_to_a_compaction_and_returns_after_it_ahead_of_later_claims),
     CASE(other_shards_keep_their_cache_during_a_compaction_and_their_room_beside_a_transaction),
     CASE(two_holders_that_both_grow_do_not_wait_for_each_other),
     CASE(abandoned_claims_lapse_together_and_make_room_in_a_full_queue))
