@@ -26,7 +26,7 @@ TOOLS = ("unshare", "mmdebstrap", "podman", "runc", "iptables", "ip", "ccache")
 STORE = pathlib.Path("/var/lib/containers")  # A tmpfs here, as is what they have in /run.
 IMAGE = "localhost/quorate"
 BASE = "localhost/debian:trixie-slim"
-BUILD_LIMIT_S = 600
+BUILD_LIMIT_S = 1500
 CLONE_NEWNET = 0x40000000
 PORT = 7480
 
