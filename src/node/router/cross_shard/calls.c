@@ -1,4 +1,5 @@
 /* The requests that a transaction sends to its shards, and what their answers mean for it. */
+#include "base/min_max.h"
 #include "db/cross_shard/workspace_group.h"
 #include "node/router/cross_shard/coordination.h"
 
@@ -6,8 +7,8 @@
 
 /* A transfer asks for so many times the usual patience: an abort would lose all its parts. */
 #define TRANSFER_PATIENCE_FACTOR 2
-/* Parts grow while a step takes less than this share of the usual patience, and shrink beyond all
- * of it. A lower bound would mistake latency for a lack of bandwidth. */
+/* Parts grow while their bytes add less than this share of the usual patience to a step, and shrink
+ * when they add more than all of it. */
 #define QUICK_STEP_SHARE 3
 /* They also shrink unless the node has room for so many copies. */
 #define PART_COPIES 16
@@ -369,6 +370,7 @@ static bool has_succeeded(struct coordination *transaction,
                           struct workspace_shard *shard,
                           const struct call_result *result)
 {
+    transaction->transfer.answered_ms = now_ms_of(transaction);
     if (is_ok(result)) {
         return true;
     }
@@ -402,25 +404,39 @@ static void staging_answered(void *owner, void *shard, const struct call_result 
     coordination_answered(transaction);
 }
 
+/* Smaller parts do not shorten the latency of busy or distant shards, so it is left out, unless the
+ * calls come close to their timeout. */
+static void resize_parts(struct coordination *transaction)
+{
+    const struct transfer_pace *pace = &transaction->transfer;
+    const uint64_t took_ms = pace->answered_ms - pace->step_ms;
+    const uint64_t bytes_ms = took_ms - min_u64(took_ms, pace->latency_ms);
+    const uint32_t patience_ms = transaction->coordinator->host->patience_ms;
+    const uint64_t safe_ms = (uint64_t)transaction->head.patience_ms / 4 * 3;
+    if (bytes_ms > patience_ms || took_ms >= transaction->head.patience_ms ||
+        !coordination_has_room(transaction, PART_COPIES * transaction->row_bytes)) {
+        workspace_resize_parts(&transaction->workspace, false);
+    } else if (bytes_ms < patience_ms / QUICK_STEP_SHARE && took_ms + bytes_ms < safe_ms) {
+        workspace_resize_parts(&transaction->workspace, true);
+    }
+}
+
 static void pace(struct coordination *transaction)
 {
     struct transfer_pace *pace = &transaction->transfer;
     const uint64_t now_ms = now_ms_of(transaction);
-    const uint64_t took_ms = now_ms - pace->step_ms;
     const uint32_t patience_ms = transaction->coordinator->host->patience_ms;
     if (pace->attempt != transaction->head.id.number) {
-        pace->attempt = transaction->head.id.number;
-        pace->credited_ms = now_ms;
+        *pace =
+            (struct transfer_pace){.attempt = transaction->head.id.number, .credited_ms = now_ms};
         if (transaction->head.patience_ms < TRANSFER_PATIENCE_FACTOR * patience_ms) {
             transaction->head.patience_ms = TRANSFER_PATIENCE_FACTOR * patience_ms;
         }
-    } else if (took_ms > patience_ms ||
-               !coordination_has_room(transaction, PART_COPIES * transaction->row_bytes)) {
-        workspace_resize_parts(&transaction->workspace, false);
-    } else if (took_ms < patience_ms / QUICK_STEP_SHARE) {
-        workspace_resize_parts(&transaction->workspace, true);
+    } else {
+        resize_parts(transaction);
     }
     pace->step_ms = now_ms;
+    pace->answered_ms = now_ms;
     pace->round = transaction->head.round;
 }
 

@@ -34,6 +34,8 @@ enum verdict {
 struct transfer_pace {
     uint64_t attempt;     /* The number of the attempt that the times are of. */
     uint64_t step_ms;     /* When the last step began. */
+    uint64_t answered_ms; /* When its last call ended. */
+    uint64_t latency_ms;  /* Of the last renewal of the locks, which carries no pages. */
     uint64_t credited_ms; /* The time up to here was added to the deadline. */
     uint32_t round;       /* The last round of locks before that step. */
 };

@@ -12,8 +12,8 @@
 #define REPEAT_MS 10
 /* After this many rounds that found new keys, a timeout is attributed to them. */
 #define KEY_ROUNDS_MANY 16
-/* Waiting for memory extends the deadline by at most so much. */
-#define MEMORY_WAIT_MS_MAX 20000
+/* Waiting for memory extends a deadline as far as a script may, and by at least this much. */
+#define MEMORY_WAIT_MS 20000
 /* The longest time for which its grant holds a compaction back. */
 #define HOLD_COMPACTION_MS 500
 /* While the caches are small, renewals wait for flushes, and an abort would lose all its rows. */
@@ -304,7 +304,8 @@ static void await_memory(struct coordination *transaction)
 {
     const uint64_t now_ms = now_ms_of(transaction);
     const uint64_t waited_ms = transaction->awaits_memory ? now_ms - transaction->polled_ms : 0;
-    if (transaction->memory_wait_ms + waited_ms <= MEMORY_WAIT_MS_MAX) {
+    const uint64_t most_ms = max_u64(transaction->coordinator->host->run_ms_max, MEMORY_WAIT_MS);
+    if (transaction->memory_wait_ms + waited_ms <= most_ms) {
         transaction->memory_wait_ms += (uint32_t)waited_ms;
         transaction->order.deadline_ms += waited_ms;
     }
@@ -489,13 +490,17 @@ static bool has_staged_since_renewal(const struct coordination *transaction)
            !workspace_is_transferring(&transaction->workspace);
 }
 
+static bool has_just_renewed(const struct coordination *transaction)
+{
+    return transaction->phase == PHASE_LOCKING &&
+           transaction->head.round == transaction->renewed_round;
+}
+
 /* Only a request for locks shows a shard that the coordinator is alive. Two renewals never follow
  * each other, so a transaction makes progress however slow its rounds are. */
 static bool needs_renewal(const struct coordination *transaction)
 {
-    const bool has_just_renewed = transaction->phase == PHASE_LOCKING &&
-                                  transaction->head.round == transaction->renewed_round;
-    return transaction->takes_locks && !is_pause(transaction) && !has_just_renewed &&
+    return transaction->takes_locks && !is_pause(transaction) && !has_just_renewed(transaction) &&
            (has_staged_since_renewal(transaction) ||
             now_ms_of(transaction) - transaction->renewed_ms >=
                 transaction->coordinator->host->patience_ms / 2);
@@ -509,6 +514,9 @@ static void go_on(struct coordination *transaction)
         is_loaded = is_loaded && !workspace_needs_rows(workspace->shards[i]);
     }
     transaction->unreached = 0;
+    if (has_just_renewed(transaction)) {
+        transaction->transfer.latency_ms = now_ms_of(transaction) - transaction->renewed_ms;
+    }
     if (transaction->phase == PHASE_VALIDATING) {
         end(transaction, TRANSACTION_DONE);
     } else if (transaction->phase == PHASE_PAUSING) {
