@@ -188,6 +188,8 @@ def occupants():
             web.shutdown()
         equal(code, 0, err)
         contains(err, "node 3 counts as lost: another program")
+        contains(err, f"node 2 counts as lost: cannot reach 127.0.0.1:{nodes.peer(2)}: "
+                      "Connection refused")
         with socket.create_server(("127.0.0.1", nodes.peer(3))):
             code, _, err = nodes.plan(1, timeout_ms=1000)
         equal(code, 1, err)

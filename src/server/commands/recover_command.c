@@ -134,7 +134,9 @@ static void ask_address(const struct recover_case *all,
     const char *separator = buf_size(&obstacles->names) > 0 ? ", " : "";
     const char *other = NULL;
     switch (occupant.kind) {
-    case OCCUPANT_NONE: return;
+    case OCCUPANT_NONE:
+        cluster_complain(all->client, "node %u counts as lost: %s", lost->id, occupant.reason);
+        return;
     case OCCUPANT_UNKNOWN:
         obstacles->unknown_count++;
         buf_append_format(&obstacles->names, "%snode %u (%s) or whoever has its address (%s)",

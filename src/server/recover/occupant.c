@@ -92,7 +92,8 @@ struct occupant occupant_ask(const char *address, int timeout_ms)
     }
     /* A failed handshake does not show that the address is vacant. */
     const struct occupant plain = ask(address, NULL, timeout_ms);
-    if (is_identified(&plain) || secure.reason[0] == '\0') {
+    const bool is_vacant = plain.kind == OCCUPANT_NONE && secure.kind == OCCUPANT_NONE;
+    if (is_identified(&plain) || is_vacant || secure.reason[0] == '\0') {
         return plain;
     }
     secure.kind = plain.kind == OCCUPANT_UNKNOWN ? OCCUPANT_UNKNOWN : secure.kind;

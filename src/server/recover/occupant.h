@@ -17,7 +17,7 @@ struct occupant {
     enum occupant_kind kind;
     uint64_t cluster_id; /* Of a member. */
     node_id id;          /* Likewise. */
-    char reason[300];    /* Why it is unknown. */
+    char reason[300];    /* Why there is none, or it is unknown. */
 };
 
 /* Waits up to `timeout_ms` for each step. Cannot fail. */
