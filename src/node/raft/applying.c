@@ -151,8 +151,6 @@ static int apply_long(struct replica *replica, raft_index index, const struct ra
     }
     if (suspended == NULL) {
         groups->long_entry_began_ms = groups->ctx->now_ms;
-    } else if (groups->ctx->now_ms >= groups->long_entry_began_ms + BUSY_MS) {
-        busy_announce(groups);
     }
     return long_entry_apply(groups->long_entry, &replica->machine, entry, &groups->replies);
 }
@@ -310,6 +308,16 @@ bool replica_capture_before(struct replica *replica,
     return read_before(replica, 0, entry, read, reply);
 }
 
+/* The requests of a suspended entry keep their time, also while the engine catches up with it. */
+static void announce_long_entry(const struct replica *replica)
+{
+    struct groups *groups = replica->groups;
+    if (replica->machine.meter.long_entry != NULL &&
+        groups->ctx->now_ms >= groups->long_entry_began_ms + BUSY_MS) {
+        busy_announce(groups);
+    }
+}
+
 void replica_apply(struct replica *replica, raft_index first, raft_index last)
 {
     struct groups *groups = replica->groups;
@@ -318,6 +326,9 @@ void replica_apply(struct replica *replica, raft_index first, raft_index last)
     }
     last = disk_intake_applicable(replica, first, last);
     replica->awaits_scan = false;
+    if (last >= first) {
+        announce_long_entry(replica);
+    }
     /* A shard that waits for disk space lets its claim lapse: it may need a compaction. */
     replica->is_stalled = last < first || still_awaits_memory(replica) || disk_is_stalled(groups) ||
                           (groups->ctx->log_awaits_flush && replica->group != CLUSTER_GROUP_ROOT);

@@ -12,14 +12,19 @@
 static struct world world;
 static struct fake_disk disk;
 
+static void watch_disk(node_id id)
+{
+    const struct disk_probe probe = fake_disk_probe(&disk);
+    disk = (struct fake_disk){.usage = {.free = 1000, .reserve = 100, .floor = 10}};
+    node_watch_disk(world.places[id].node->groups, &probe);
+}
+
 /* Returns the leader, whose disk is watched. */
 static node_id open_watched(size_t count)
 {
     world_open(&world, count);
     const node_id leader = world_settle(&world);
-    const struct disk_probe probe = fake_disk_probe(&disk);
-    disk = (struct fake_disk){.usage = {.free = 1000, .reserve = 100, .floor = 10}};
-    node_watch_disk(world.places[leader].node->groups, &probe);
+    watch_disk(leader);
     return leader;
 }
 
@@ -124,6 +129,36 @@ TEST(a_stalled_engine_costs_no_term_and_later_writes_are_told_busy_instead_of_en
     world_close(&world);
 }
 
+TEST(a_command_that_stalls_the_engine_with_its_own_result_keeps_its_time)
+{
+    static char line[32000] = "RPUSH from ";
+    world_prepare(&world, 1);
+    world.options.command_memory_max = 8 * MIB;
+    world_start(&world, 1);
+    (void)world_settle(&world);
+    watch_disk(1);
+    disk.usage.free = 1000 * MIB;
+    world_run_for(&world, 2000);
+    memset(line + strlen(line), 'e', sizeof line - strlen(line) - 1);
+    for (int i = 0; i < 300; i++) {
+        struct caller pusher = {.world = &world, .node = 1};
+        answer_wait(&world, caller_send(&pusher, line));
+        caller_close(&pusher);
+    }
+    struct caller caller = {.world = &world, .node = 1};
+    const struct answer *copy = caller_send(&caller, "COPY from to");
+    for (int i = 0; i < 100 && shard_at(&world, 1)->machine.meter.long_entry == NULL; i++) {
+        world_step(&world);
+    }
+    REQUIRE(shard_at(&world, 1)->machine.meter.long_entry != NULL);
+    disk.is_stalled = true;
+    world_run_for(&world, (uint64_t)2 * world.options.request_timeout_ms);
+    disk.is_stalled = false;
+    EXPECT(answer_says(&world, copy, "1") && node_says(&world, 1, "LLEN to", "300"));
+    caller_close(&caller);
+    world_close(&world);
+}
+
 static const struct engine_ops *plain_ops;
 
 static int get_slowly(struct engine *engine, struct bytes key, struct engine_value *out_value)
@@ -212,5 +247,6 @@ TEST_MAIN(
     CASE(below_the_reserve_only_writes_that_add_data_are_refused_also_in_transactions),
     CASE(more_arguments_than_the_first_release_decodes_wait_for_the_upgrade),
     CASE(a_stalled_engine_costs_no_term_and_later_writes_are_told_busy_instead_of_ending_in_doubt),
+    CASE(a_command_that_stalls_the_engine_with_its_own_result_keeps_its_time),
     CASE(slow_requests_with_small_replies_take_several_turns),
     CASE(long_polls_are_limited_and_leave_room_for_commands))
