@@ -11,7 +11,8 @@ spec:
   selector:
     matchLabels: {app.kubernetes.io/name: quorate}
 ---
-# What pods read at run time: the size that hooks compare with, and the pods held for maintenance.
+# What pods read at run time: the size that hooks compare with, the pods held for maintenance, and
+# whether the last change was an installation that had to restore.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -20,6 +21,7 @@ metadata:
 data:
   replicas: "3"
   maintenance: ""
+  restore: "false"
 ---
 apiVersion: v1
 kind: PersistentVolumeClaim

@@ -50,7 +50,7 @@ networkPolicy:
 # Pods whose node is not started, such as [quorate-0]. It takes effect when the pod is deleted.
 maintenance: []
 
-# Jobs to leave out: check, drain or bind.
+# Jobs to leave out: check, drain or bind. Without drain, check refuses to scale down.
 skipJobs: []
 # After this long without an answer, a drain fails, and a waiting hook explains why it waits.
 unreachableSeconds: 60

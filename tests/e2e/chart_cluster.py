@@ -25,6 +25,9 @@ from s3_mock import BUCKET
 IMAGE = "localhost/quorate:test"
 UPGRADE = "helm upgrade quorate packaging/helm -f values.yaml"
 ROLLOUT = "kubectl rollout status statefulset/quorate"
+# Helm's own --wait can fail at once, while the pods are still terminating.
+UNINSTALL = """helm uninstall quorate
+kubectl wait --for delete pod -l app.kubernetes.io/name=quorate --timeout 390s"""
 BACK_UP = """kubectl create job now --from cronjob/quorate-backup
 kubectl wait --for condition=complete job/now --timeout 5m
 kubectl delete job now"""
@@ -151,6 +154,19 @@ class Cluster:
         expect(code != 0, f"this succeeded: {scripts}\n{output}")
         return output
 
+    def pods_and_claims(self):
+        return [item for kind in ("pods", "persistentvolumeclaims")
+                for item in self.api.call("GET", kind)["items"]]
+
+    def delete(self, command):
+        """Runs a `kubectl delete --wait=false`, and waits until the old pods and claims are gone.
+        kubectl's own wait can miss that an object was created again, and then never ends."""
+        before = {item["metadata"]["uid"] for item in self.pods_and_claims()}
+        self.shell(command)
+        poll(lambda: not any("deletionTimestamp" in item["metadata"] and
+                             item["metadata"]["uid"] in before for item in self.pods_and_claims()),
+             f"this is done: {command}")
+
     def set_values(self, **values):
         """Changes values.yaml. None removes a value."""
         self.values = {key: value for key, value in (self.values | values).items()
@@ -178,7 +194,7 @@ class Cluster:
                 "[a-z ]* may fail", self.attempt("admin status -o plain")[1])
         poll(is_settled, f"{count} nodes are up", 2)
 
-    def client(self, pod=0, user="admin", password=None):
+    def client(self, pod=0, user="admin", password=None, domain=".svc"):
         """A connection that has logged in. redis-py would load the system's CAs for each."""
         address = poll(lambda: self.pod(f"quorate-{pod}").address, f"pod {pod} has an address")
         context = ssl.create_default_context(cadata=self.namespace.secret("quorate-tls")["ca.crt"])
@@ -186,7 +202,7 @@ class Cluster:
         client = Resp(7483, 30, address)
         client.file.close()
         client.socket = context.wrap_socket(
-            client.socket, server_hostname=f"quorate.{self.name}.svc")
+            client.socket, server_hostname=f"quorate.{self.name}{domain}")
         client.file = client.socket.makefile("rb")
         if isinstance(reply := client.command("AUTH", user, password), Error):
             client.close()
@@ -259,7 +275,8 @@ class Cluster:
         old = self.crash(*numbers)
         names = {pod.name for pod in old}
         self.namespace.kept_pending |= names
-        self.shell("kubectl delete " + " ".join(f"pvc/data-{name} pod/{name}" for name in names))
+        self.delete("kubectl delete --wait=false " +
+                    " ".join(f"pvc/data-{name} pod/{name}" for name in names))
         self.namespace.kept_pending -= names
         poll(lambda: all(self.pod(pod.name) is not pod and '"serving"' in self.pod(pod.name).log()
                          for pod in old), "the pods run again")

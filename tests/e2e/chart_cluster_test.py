@@ -7,14 +7,19 @@
 chart_table_test.py starts from broken clusters.
 """
 import re
+import socket
+import ssl
 
 import released
-from chart_cluster import BACK_UP, GUIDE, REFERENCE, ROLLOUT, UPGRADE, cluster_case, poll
-from harness import ROOT, Error, contains, equal, expect, main
+from chart_cluster import BACK_UP, GUIDE, REFERENCE, ROLLOUT, UNINSTALL, UPGRADE, cluster_case, poll
+from harness import IO_LIMIT_S, ROOT, Error, contains, equal, expect, main
 from s3_servers import MockS3
+from tls_harness import context
 
 TRIAL = "quorate packaging/helm -f packaging/helm/trial.yaml --set image=$IMAGE"
 COMMIT_0_4 = "007f911b"
+REPLACE_VOLUME = "kubectl delete pvc/data-quorate-1 pod/quorate-1 --wait=false"
+REPLACE_PODS = "kubectl delete pod -l app.kubernetes.io/name=quorate --wait=false"
 
 
 def wait_archived(cluster, place):
@@ -43,8 +48,7 @@ def trial(cluster):
     contains(cluster.shell(*GUIDE["Try it on one machine"]), "3/3 nodes")
     archive = "/var/lib/quorate/archive"
     with cluster.writing("reinstall"):
-        cluster.shell("helm uninstall quorate --wait --cascade foreground",
-                      f"helm install {TRIAL} --set archive.enabled=true --wait",
+        cluster.shell(UNINSTALL, f"helm install {TRIAL} --set archive.enabled=true --wait",
                       f"until kubectl exec deploy/quorate-archive -- quorate backup {archive} "
                       "--list | grep ^restorable; do sleep 2; done")
     expect(not cluster.api.call("GET", "secrets/quorate-admin").get("immutable"))
@@ -122,7 +126,7 @@ def guards(cluster):
     expect(not before.is_deleted.is_set(), "a pod was replaced")
 
     cluster.namespace.kept_pending |= {pod.name for pod in cluster.crash(0, 1, 2, 3)}
-    cluster.shell("kubectl delete pod -l app.kubernetes.io/name=quorate")
+    cluster.delete(REPLACE_PODS)
     contains(cluster.refused(f"{UPGRADE} --set replicas=3"), "Keep replicas=4")
     cluster.shell("kubectl delete configmap quorate-state")  # As in an installation of 0.4.0.
     contains(cluster.refused(f"{UPGRADE} --set replicas=3"), "skipJobs={drain}")
@@ -130,6 +134,11 @@ def guards(cluster):
     cluster.namespace.kept_pending.clear()
     cluster.shell(f"{UPGRADE} --set 'skipJobs={{drain}}'")
     cluster.settle(4)
+    lower = "helm upgrade quorate packaging/helm --reuse-values --set replicas=3"
+    contains(cluster.refused(lower), "Remove drain from skipJobs")
+    cluster.shell("kubectl delete configmap quorate-state")  # Only DNS shows the last pod.
+    contains(cluster.refused(lower), "Remove drain from skipJobs")
+    equal(cluster.api.call("GET", "statefulsets/quorate")["spec"]["replicas"], 4)
     cluster.expect_writes()
 
 
@@ -172,12 +181,12 @@ def operating(cluster):
         with cluster.writing("update while a node is down"):
             update_while_a_node_is_down(cluster)
         with cluster.writing("lost volume"):
-            cluster.shell("kubectl delete pvc/data-quorate-1 pod/quorate-1")
+            cluster.delete(REPLACE_VOLUME)
             cluster.settle(3)
             equal(max(node["number"] for node in cluster.members()), 4)
         with cluster.writing("outage"):
             cluster.crash(0, 1, 2)
-            cluster.shell("kubectl delete pod -l app.kubernetes.io/name=quorate")
+            cluster.delete(REPLACE_PODS)
             cluster.settle(3)
         wait_archived(cluster, s3.url("prod"))
         cluster.lose_everything()
@@ -187,9 +196,32 @@ def operating(cluster):
             equal(shop.ok("GET", "shop:cart"), b"full")
 
 
+def is_accepted_as_peer(cluster, name):
+    """A node hangs up on bytes that are no frame, and sends an alert for a wrong certificate."""
+    certs = cluster.directory / "certs"
+    settings = context(certs / "ca.crt", (certs / f"{name}.crt", certs / f"{name}.key"))
+    plain = socket.create_connection((cluster.pod("quorate-0").address, 7482), IO_LIMIT_S)
+    try:
+        with settings.wrap_socket(plain, server_hostname=f"quorate.{cluster.name}") as connection:
+            connection.sendall(b"no frame" * 8)
+            return connection.recv(1) == b""
+    except ssl.SSLError as error:
+        contains(str(error), "alert")
+        return False
+
+
+def check_certificate_names(cluster):
+    for domain in ("", ".svc.cluster.local"):
+        with cluster.client(domain=domain) as client:
+            equal(client.ok("PING"), "PONG")
+    cluster.shell("quorate cert node other '*.quorate-nodes.other.svc' --dir certs")
+    equal([is_accepted_as_peer(cluster, name) for name in ("quorate", "other")], [True, False])
+
+
 @cluster_case("passwords are rotated, imported and reset on pods that have only IPv6", is_ipv6=True)
 def passwords(cluster):
     cluster.install(networkPolicy={"enabled": True}, userId=1000680000)
+    check_certificate_names(cluster)
     cluster.shell(*GUIDE["Users"])
     add, remove, rotate_admin = REFERENCE["Rotate a password"]
     cluster.shell(add)
@@ -234,7 +266,7 @@ def volumes(cluster):
     (damaged.volumes["data"] / "data" / "identity").write_bytes(b"damaged")
     damaged.is_broken = False
     poll(lambda: "identity" in damaged.log() and not damaged.process.is_running(), "it refuses")
-    cluster.shell("kubectl delete pvc/data-quorate-1 pod/quorate-1")
+    cluster.delete(REPLACE_VOLUME)
     cluster.settle(4)
     cluster.expect_members(4)
     cluster.expect_writes()
@@ -250,8 +282,9 @@ def split_brain(cluster):
     cluster.shell("kubectl delete pod quorate-3")
     status = poll(lambda: re.search(r"^own\t(\w+).*^other", cluster.shell(
         "admin split-brain status -o plain"), re.M | re.S), "the clusters meet")
-    cluster.shell(f"admin split-brain keep {status[1]}",
-                  "kubectl delete pvc/data-quorate-3 pod/quorate-3", UPGRADE)
+    cluster.shell(f"admin split-brain keep {status[1]}")
+    cluster.delete("kubectl delete pvc/data-quorate-3 pod/quorate-3 --wait=false")
+    cluster.shell(UPGRADE)
     cluster.settle(4)
     cluster.write_some()
     cluster.expect_writes()
@@ -283,8 +316,14 @@ def from_0_3(cluster):
     with cluster.writing("upgrade"):
         contains(cluster.shell(GUIDE["Without Helm"][0]), f"finalized at version {released.NEWEST}")
     with cluster.writing("adoption"):
+        cluster.shell("kubectl scale statefulset/quorate --replicas 4", ROLLOUT,
+                      "admin keyspace create spread --shards 4")
+        expect(all(node["replicas"] > 0 for node in cluster.members()), "nothing to drain")
         cluster.shell(GUIDE["Without Helm"][1], BACK_UP)
-        equal(len(cluster.api.call("GET", "persistentvolumeclaims")["items"]), 4, "volumes")
+        log = cluster.pod("quorate-drain").log()
+        expect(re.search(r"draining +quorate-3\S+ +yes +0 ", log), f"pod 3 was not drained: {log}")
+        cluster.expect_members(3)
+        equal(len(cluster.api.call("GET", "persistentvolumeclaims")["items"]), 5, "volumes")
         cluster.shell("helm upgrade quorate packaging/helm --set image=$IMAGE,replicas=4")
         cluster.expect_members(4)
 

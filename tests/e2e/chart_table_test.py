@@ -13,7 +13,7 @@ import os
 import re
 import signal
 
-from chart_cluster import BACK_UP, GUIDE, UPGRADE, cluster_case, poll
+from chart_cluster import BACK_UP, GUIDE, REFERENCE, UNINSTALL, UPGRADE, cluster_case, poll
 from harness import contains, equal, expect, main
 
 ABSENT, HEALTHY, ONE_DOWN, MAJORITY_DOWN, VOLUMES_LOST = STATES = (
@@ -81,7 +81,8 @@ class Change:
 def deletion_in(log, numbers):
     """The command that a hook advises, which must name exactly these pods."""
     (command,) = re.findall(r"^ *(kubectl .* delete pod .*)$", log, re.M)
-    equal(command.split(" pod ")[1].split(), [f"quorate-{number}" for number in numbers])
+    equal(command.split(" pod ")[1].split(),
+          [*(f"quorate-{number}" for number in numbers), "--wait=false"])
     return command
 
 
@@ -108,7 +109,7 @@ def deploy(cluster, state, installed=3):
     if state in DOWN:
         names = " ".join(f"quorate-{number}" for number in DOWN[state])
         contains(logs[-1], f"These pods do not answer: {names}")
-        cluster.shell(deletion_in(logs[0], DOWN[state]))
+        cluster.delete(deletion_in(logs[0], DOWN[state]))
     elif state == VOLUMES_LOST:
         contains(logs[0], 'If most volumes were lost, follow\n"Recover"')
         change.interrupt()
@@ -188,7 +189,7 @@ def recover(cluster, state):
     elif state == MAJORITY_DOWN:
         change = recover_from(cluster, [2])
         change.wait_applied()
-        cluster.shell(deletion_in(change.hook("check").log(), DOWN[state]))
+        cluster.delete(deletion_in(change.hook("check").log(), DOWN[state]))
         poll(lambda: all("given up as lost" in cluster.pod(f"quorate-{number}").log()
                          for number in DOWN[state]), "the abandoned nodes stop")
         cluster.lose_volumes(*DOWN[state])
@@ -200,8 +201,18 @@ def recover(cluster, state):
         change = Change(cluster)
         change.wait_applied()
         if state == ONE_DOWN:
-            cluster.shell(deletion_in(change.hook("check").log(), DOWN[state]))
+            cluster.delete(deletion_in(change.hook("check").log(), DOWN[state]))
         change.succeeds()
+
+
+def retry_failed_installations(cluster):
+    """Helm's retry is an upgrade, whether the failure came before or after the nodes started."""
+    for wrong, hook, cause in (("settings.shard=2", "check", "did not finish"),
+                               ("restore.path=missing", "restore", "no finished restore")):
+        Change(cluster, f"{UPGRADE} --install --set {wrong}").fails_in(hook)
+        advice = Change(cluster).fails_in("check")
+        expect(re.search(f"{cause}.*helm uninstall,.* and install again", advice), advice)
+        cluster.shell(UNINSTALL)
 
 
 def restore(cluster, state):
@@ -213,12 +224,14 @@ def restore(cluster, state):
             poll(lambda: client.command("GET", "key0") == b"key0", "the cluster serves")
             cluster.write(client)
         if not cluster.by_argo:  # Helm restores only at an installation.
-            cluster.shell("helm uninstall quorate --wait --cascade foreground")
+            cluster.shell(UNINSTALL)
         change = Change(cluster)
         change.wait_applied()
         if cluster.by_argo and state == ONE_DOWN:
-            cluster.shell(deletion_in(change.hook("check").log(), DOWN[state]))
+            cluster.delete(deletion_in(change.hook("check").log(), DOWN[state]))
         contains(change.fails_in("restore"), "not empty")
+        if not cluster.by_argo:
+            contains(Change(cluster).fails_in("check"), "remove restore from the values")
         cluster.set_values(restore=None)
     else:
         if state == ABSENT:
@@ -226,10 +239,8 @@ def restore(cluster, state):
         else:  # As an operator would, without help for the pods that still run.
             cluster.shell(*GUIDE["Uninstall"], "rm -r certs")
         cluster.shell(GUIDE["Install"][0])
-        if state == ABSENT and not cluster.by_argo:  # The retry of a failed one is an upgrade.
-            Change(cluster, f"{UPGRADE} --install --set settings.shard=2").fails_in("check")
-            contains(Change(cluster).fails_in("check"), "helm uninstall, and install again")
-            cluster.shell("helm uninstall quorate")
+        if state == ABSENT and not cluster.by_argo:
+            retry_failed_installations(cluster)
         deploy(cluster, ABSENT)
         cluster.expect_writes()
         cluster.write_some()
@@ -261,8 +272,24 @@ def recover_without_founders(cluster, state):
     recover_from(cluster, [3]).succeeds()
 
 
-cluster_case("helm, founders' volumes lost, recover: it ends healthy with its data")(
-    functools.partial(cell, recover_without_founders, HEALTHY))
+def restore_without_founders(cluster, state):
+    """The second cluster takes a write, and its backup becomes the latest."""
+    prepare(cluster, state, backs_up=True)
+    cluster.lose_volumes(0, 1, 2)
+    cluster.settle(3)
+    log = cluster.shell("admin put late write", *REFERENCE["Replace a second cluster"])
+    (old,) = re.findall(r"(backups/\w+) is of another cluster", log)
+    (new,) = re.findall(r"backups/(\w+) is complete", log)
+    equal(os.readlink(cluster.namespace.disk("quorate-backups") / "backups" / "latest"), new)
+    cluster.lose_everything()
+    cluster.shell(GUIDE["Install"][0])
+    cluster.set_values(restore=RESTORE | {"path": old})
+    deploy(cluster, ABSENT)
+
+
+for verb, action in (("recover", recover_without_founders), ("restore", restore_without_founders)):
+    cluster_case(f"helm, founders' volumes lost, {verb}: it ends healthy with its data")(
+        functools.partial(cell, action, HEALTHY))
 
 # An absent cluster has no node to drain, and no volume to recover from.
 MEANINGLESS = {(ABSENT, drain), (ABSENT, recover)}

@@ -237,12 +237,19 @@ def first_hooks():
             (("check", "settings: {shard: 8}"), 1, "--shard"),
             (("check", "settings: {shards: 0}"), 1, "Nothing was changed"),
             (("check", "secrets: {tls: other}", "3", True), 1, "secret other does not exist"),
+            (("check", "skipJobs: [drain]", "5", True), 1, "Remove drain from skipJobs"),
             (("drain", ""), 0, "not installed yet"),
             (("drain", "replicas: 5", "3", False), 0, "No pod leaves"),
             (("drain", "replicas: 5", "3", True), 0, "No pod leaves")):
         code, output = run_hook(*arguments)
         equal(code, wanted, output)
         contains(output, message)
+
+
+@case("an installation drains like an upgrade, because it may take over running pods")
+def adoption():
+    contains(render("")["Job", "quorate-drain"]["metadata"]["annotations"]["helm.sh/hook"],
+             "pre-install")
 
 
 @case("maintenance changes no pod template, and leaves out the hooks that need a cluster")

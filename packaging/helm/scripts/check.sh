@@ -20,6 +20,13 @@ if [[ -z $installed && $SKIPS_RESTORE == true ]]; then
         "Run helm uninstall, and install again."
 fi
 
+# Argo CD and --reuse-values keep skipJobs. It may skip a drain that cannot learn the size, but not
+# one that is known to be needed.
+if [[ -n $installed && $SKIPS_DRAIN == true ]] &&
+    { ((${INSTALLED_REPLICAS:-0} > REPLICAS)) || { has_further_pod && has_majority; }; }; then
+    refuse "With replicas=$REPLICAS, pods would stop without a drain. Remove drain from skipJobs."
+fi
+
 # The secrets may come with the installation itself, so stand-ins take the place of missing ones.
 expect_new() {
     [[ -z $installed || -n $GENERATES ]] || refuse "The secret $1 does not exist, or lacks $2."
@@ -39,6 +46,15 @@ if [[ ! -e $QUORATE_ADMIN_PASSWORD_FILE ]]; then
 fi
 
 quorate serve "$@" --check-config || refuse "Correct the values or the secrets."
+
+# `restore --once` records an odd restore_id when it has restored both keys and users.
+if [[ $SKIPS_RESTORE == true && ${BEGAN_RESTORE:-} == true ]] &&
+    ! admin keyspace list -o json | grep -Eq '"restore_id": [0-9]*[13579]\b'; then
+    refuse "The cluster shows no finished restore, and an upgrade would leave it out." \
+        "If the Job $NAME-restore still runs, wait for it. Otherwise run helm uninstall," \
+        "wait until the nodes' pods are gone, and install again." \
+        "If the cluster needs no restore, remove restore from the values."
+fi
 
 if [[ -n $installed ]]; then
     # Only the pods that exist now and will stay.

@@ -1,13 +1,9 @@
 # shellcheck shell=bash disable=SC2154
 # Drains the nodes that are not among the peer addresses in "$@", before their pods are stopped.
 
-# The recorded size does not follow `kubectl scale`, so DNS must work and know no further pod.
+# DNS must work, and know no further pod.
 is_size_confirmed() {
-    local number
-    for ((number = REPLICAS; number < REPLICAS + 4; number++)); do
-        if getent ahosts "$NAME-$number.$DOMAIN" >/dev/null; then return 1; fi
-    done
-    getent ahosts kubernetes.default.svc >/dev/null
+    ! has_further_pod && getent ahosts kubernetes.default.svc >/dev/null
 }
 
 # A change that stops no pod must be able to repair a cluster that is down, so it asks no node.
@@ -26,7 +22,7 @@ if ((${INSTALLED_REPLICAS:-0} > REPLICAS)); then
     echo "Keep replicas=$INSTALLED_REPLICAS until the cause is repaired, and then lower it again."
 else
     echo "The size of this installation is not certain. If it has at most $REPLICAS pods, repeat"
-    echo "the change with skipJobs={drain}."
+    echo "the change with skipJobs={drain}, and remove that value afterwards."
 fi
 diagnose "${INSTALLED_REPLICAS:-$REPLICAS}"
 exit 1

@@ -37,6 +37,11 @@ the next. A pod that is held for maintenance would keep it waiting.
 argocd.argoproj.io/sync-wave: {{ ternary "3" "0" (empty .Values.maintenance) | quote }}
 {{- end }}
 
+{{/* Not empty if the values name a source to restore from. */}}
+{{- define "quorate.restoreSource" -}}
+{{ or .Values.restore.s3 .Values.restore.claim }}
+{{- end }}
+
 {{/* A container's `command`. Takes the root and the names of files in scripts/. */}}
 {{- define "quorate.script" -}}
 command:

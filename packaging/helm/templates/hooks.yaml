@@ -1,11 +1,13 @@
 {{- $name := include "quorate.name" . }}
 {{- $tool := include "quorate.smallTool" . | fromYaml }}
+{{- /* An installation can take over running pods, so it may have to drain too. */}}
+{{- $before := "pre-install,pre-upgrade,pre-rollback" }}
 
 {{- if not (has "check" .Values.skipJobs) }}
 {{- /* The node's memory limit is checked too. The deadline ends a wait for an image that does not exist. */}}
 {{- $resources := dict "requests" $tool.resources.requests "limits" (pick (.Values.resources.limits | default dict) "memory") }}
 ---
-{{ include "quorate.hook" (dict "root" . "name" "check" "events" "pre-install,pre-upgrade,pre-rollback" "weight" -1 "retries" 0 "stays" 3600 "deadline" 280) }}
+{{ include "quorate.hook" (dict "root" . "name" "check" "events" $before "weight" -1 "retries" 0 "stays" 3600 "deadline" 280) }}
       containers:
         - name: check
           {{- include "quorate.script" (list . "cluster" "check") | nindent 10 }}
@@ -17,7 +19,10 @@
             {{- include "quorate.scriptEnv" . | nindent 12 }}
             - {name: TMPDIR, value: /var/tmp}
             - {name: GENERATES, value: {{ include "quorate.generates" . | quote }}}
-            - {name: SKIPS_RESTORE, value: {{ and .Release.IsUpgrade (not (empty (or .Values.restore.s3 .Values.restore.claim))) | quote }}}
+            - {name: SKIPS_RESTORE, value: {{ and .Release.IsUpgrade (not (empty (include "quorate.restoreSource" .))) | quote }}}
+            - name: BEGAN_RESTORE
+              valueFrom: {configMapKeyRef: {name: {{ $name }}-state, key: restore, optional: true}}
+            - {name: SKIPS_DRAIN, value: {{ has "drain" .Values.skipJobs | quote }}}
             - {name: TLS_SECRET, value: {{ include "quorate.tlsSecret" . | quote }}}
             - {name: ADMIN_SECRET, value: {{ include "quorate.passwordSecret" (list . "admin") | quote }}}
           volumeMounts:
@@ -29,7 +34,7 @@
 {{- if not (has "drain" .Values.skipJobs) }}
 {{- $drain := merge (dict "script" true "optional" true) $tool }}
 ---
-{{ include "quorate.hook" (dict "root" . "name" "drain" "events" "pre-upgrade,pre-rollback" "weight" 0 "retries" 0) }}
+{{ include "quorate.hook" (dict "root" . "name" "drain" "events" $before "weight" 0 "retries" 0) }}
       containers:
         - name: drain
           {{- include "quorate.script" (list . "cluster" "drain") | nindent 10 }}
