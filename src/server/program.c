@@ -5,10 +5,22 @@
 #include <errno.h>
 #include <limits.h>
 #include <nss.h>
+#include <signal.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/auxv.h>
+#include <unistd.h>
+
+/* Shells report a process that a signal has ended with this plus the signal's number. */
+#define SIGNAL_EXIT_BASE 128
+
+static volatile sig_atomic_t is_stop_normal;
+
+static void exit_on_signal(int number)
+{
+    _exit(is_stop_normal ? 0 : SIGNAL_EXIT_BASE + number);
+}
 
 static bool is_run_by_loader(void)
 {
@@ -22,6 +34,23 @@ void program_init(void)
         (void)__nss_configure_lookup("hosts", "files dns");
         (void)__nss_configure_lookup("passwd", "files");
     }
+    if (getpid() == 1) {
+        /* The kernel discards the signals for which a container's first process has no handler. */
+        (void)signal(SIGTERM, exit_on_signal);
+        (void)signal(SIGINT, exit_on_signal);
+    }
+}
+
+bool program_ends_on_signal(int number)
+{
+    struct sigaction action;
+    return sigaction(number, NULL, &action) == 0 &&
+           (action.sa_handler == SIG_DFL || action.sa_handler == exit_on_signal);
+}
+
+void program_expect_stop(void)
+{
+    is_stop_normal = true;
 }
 
 const char *program_path(void)

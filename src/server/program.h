@@ -1,11 +1,16 @@
-/* How the program starts another copy of itself. */
+/* How the program sets up its process, and starts another copy of itself. */
 #ifndef Q_SERVER_PROGRAM_H
 #define Q_SERVER_PROGRAM_H
 
+#include <stdbool.h>
 #include <stddef.h>
 
 /* Call before any thread starts. */
 void program_init(void);
+/* False if the signal is ignored, or a command handles it. */
+bool program_ends_on_signal(int number);
+/* A container's first process then exits with 0 on a SIGTERM or SIGINT that it does not handle. */
+void program_expect_stop(void);
 /* A path for execve. The new process may be named "exe". */
 const char *program_path(void);
 /* The same file under its real name, which `ps` shows. Empty if it is unknown. */

@@ -295,6 +295,7 @@ int serve_main(int argc, char *const *argv, char *const *environment)
     struct options options;
     struct config config;
     char error[800];
+    program_expect_stop();
     (void)umask(077); /* RocksDB would make its files readable by all. */
     options_init(&options, &serve_options);
     int code = EXIT_USAGE;

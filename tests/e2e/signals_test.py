@@ -1,14 +1,17 @@
 #!/usr/bin/python3
 """Signals and orderly stops: exit 0, leadership handed over, nothing acknowledged lost."""
 # time limit: 300 s
+import os
+import pathlib
 import signal
 import socket
 import statistics
 import threading
 import time
 
-from harness import (LONG, Error, Process, Resp, Serve, Skip, case, contains, equal, expect,
-                     leader_of, limits_case, main, note, record_limit, resp, run, wait_until)
+from harness import (LONG, QUORATE, Error, Process, Resp, Serve, Skip, case, contains, equal,
+                     expect, leader_of, limits_case, main, new_directory, note, record_limit, resp,
+                     run, wait_until)
 
 cluster = Serve(3)
 
@@ -182,6 +185,23 @@ def start_order():
             fresh.wait_ready()
             wait_until(lambda: {leader_of(fresh.status(node)) for node in fresh.all_nodes()}
                        in ({1}, {2}, {3}), 30, "all name one leader")
+
+
+@case("as a container's first process, a node that has not finished its start stops on SIGTERM")
+def first_process():
+    isolated = ["unshare", "--pid", "--fork", "--kill-child"]
+    if run([*isolated, "true"])[0] != 0:
+        raise Skip("needs a PID namespace")
+    directory = new_directory()
+    os.mkfifo(directory / "config")
+    parent = Process([*isolated, QUORATE, "serve", "--config", directory / "config"], directory)
+    # This succeeds once the node has opened the file, and the node then waits for its content.
+    config = wait_until(lambda: os.open(directory / "config", os.O_WRONLY | os.O_NONBLOCK), 30,
+                        "the node reads its configuration")
+    node = pathlib.Path(f"/proc/{parent.pid}/task/{parent.pid}/children").read_text()
+    os.kill(int(node), signal.SIGTERM)
+    equal(parent.wait(), 0)
+    os.close(config)
 
 
 limits_case("writes pause for less than 300 ms while the leader stops")

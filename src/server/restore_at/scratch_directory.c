@@ -1,6 +1,7 @@
 #include "server/restore_at/scratch_directory.h"
 
 #include "base/os/heap.h"
+#include "server/program.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -100,8 +101,7 @@ static void block_signals(struct scratch_directory *directory)
     (void)sigemptyset(&directory->watched);
     (void)sigaddset(&directory->watched, STOP_SIGNAL);
     for (size_t i = 0; i < sizeof SIGNALS / sizeof SIGNALS[0]; i++) {
-        struct sigaction action;
-        if (sigaction(SIGNALS[i], NULL, &action) == 0 && action.sa_handler == SIG_DFL) {
+        if (program_ends_on_signal(SIGNALS[i])) {
             (void)sigaddset(&directory->watched, SIGNALS[i]);
         }
     }
