@@ -19,6 +19,7 @@ static const char *const NAMES[ROCKS_PROPERTY_COUNT] = {
     [ROCKS_BACKGROUND_ERRORS] = "rocksdb.background-errors",
     [ROCKS_KEYS] = "rocksdb.estimate-num-keys",
     [ROCKS_LIVE_SIZE] = "rocksdb.live-sst-files-size",
+    [ROCKS_OLDEST_SNAPSHOT] = "rocksdb.oldest-snapshot-sequence",
     [ROCKS_PENDING_SIZE] = "rocksdb.estimate-pending-compaction-bytes",
     [ROCKS_RUNNING_COMPACTIONS] = "rocksdb.num-running-compactions",
     [ROCKS_SNAPSHOTS] = "rocksdb.num-snapshots",

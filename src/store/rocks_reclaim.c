@@ -1,6 +1,7 @@
 #include "store/rocks_reclaim.h"
 
 #include "base/check.h"
+#include "base/min_max.h"
 #include "base/os/clock.h"
 #include "base/os/heap.h"
 #include "base/os/thread.h"
@@ -40,6 +41,12 @@ struct reclaimer {
     pthread_mutex_t compacting; /* Held while a range is chosen and compacted. */
     struct dead_bytes garbage;
     struct dead_bytes sampled; /* The flusher's. */
+    /* The part of `garbage` that a snapshot may have kept through a compaction. It is compacted
+     * once more, when no snapshot is older than `pinned_sequence`. All three are under
+     * `compacting`. */
+    struct dead_bytes pinned;
+    uint64_t pinned_sequence;
+    uint64_t unpinned_size; /* Of what is due for that second compaction. */
 
     pthread_t thread;
     struct reclaim_order order; /* Of the thread. */
@@ -205,8 +212,39 @@ static bool fits(const struct reclaimer *reclaimer, uint64_t garbage)
     return size * (alive + margin) + (double)FREE_MIN < (double)reclaimer->order.free;
 }
 
+static bool has_snapshot_before(const struct reclaimer *reclaimer, uint64_t sequence)
+{
+    return rocks_number(reclaimer->db, ROCKS_SNAPSHOTS) > 0 &&
+           rocks_number(reclaimer->db, ROCKS_OLDEST_SNAPSHOT) < sequence;
+}
+
+/* Ends a compaction of `range` that has freed `freed` bytes. RocksDB does not come back to values
+ * that a snapshot has kept, so with a `sequence` other than 0 the rest stays garbage. */
+static void settle_garbage(struct reclaimer *reclaimer,
+                           struct dead_range range,
+                           uint64_t freed,
+                           uint64_t sequence)
+{
+    Q_CHECK(pthread_mutex_lock(&reclaimer->lock) == 0);
+    const uint64_t before = dead_bytes_size(&reclaimer->garbage);
+    dead_bytes_remove(&reclaimer->garbage, range);
+    const uint64_t removed = before - dead_bytes_size(&reclaimer->garbage);
+    range.size = minus_u64(removed, max_u64(freed, reclaimer->unpinned_size));
+    reclaimer->unpinned_size = minus_u64(reclaimer->unpinned_size, removed);
+    if (sequence != 0 && range.size > 0) {
+        dead_bytes_add(&reclaimer->garbage, range);
+        dead_bytes_add(&reclaimer->pinned, range);
+        reclaimer->pinned_sequence = sequence;
+    }
+    dead_bytes_save(&reclaimer->garbage, reclaimer->path);
+    Q_CHECK(pthread_mutex_unlock(&reclaimer->lock) == 0);
+}
+
 static void compact(struct reclaimer *reclaimer, struct dead_range range)
 {
+    const uint64_t sequence = rocksdb_get_latest_sequence_number(reclaimer->db);
+    const bool is_pinned = has_snapshot_before(reclaimer, sequence);
+    const uint64_t stored = stored_in(reclaimer, &range);
     const struct dead_bounds bounds = dead_bytes_bounds_of(&range);
     rocks_layout_split_wide(reclaimer->db, bytes_of(bounds.from, sizeof bounds.from),
                             bytes_of(bounds.to, sizeof bounds.to), ROCKS_COMPACTION_SIZE_MAX);
@@ -219,10 +257,8 @@ static void compact(struct reclaimer *reclaimer, struct dead_range range)
     if (atomic_load(&reclaimer->is_closing)) {
         return; /* It was cut short. */
     }
-    Q_CHECK(pthread_mutex_lock(&reclaimer->lock) == 0);
-    dead_bytes_remove(&reclaimer->garbage, range);
-    dead_bytes_save(&reclaimer->garbage, reclaimer->path);
-    Q_CHECK(pthread_mutex_unlock(&reclaimer->lock) == 0);
+    settle_garbage(reclaimer, range, minus_u64(stored, stored_in(reclaimer, &range)),
+                   is_pinned ? sequence : 0);
     atomic_fetch_add(&reclaimer->reclaims, 1);
 }
 
@@ -268,6 +304,19 @@ static bool decide(struct reclaimer *reclaimer, struct dead_range *range, uint64
            (fits(reclaimer, all_garbage) || live_rows_fit(reclaimer, all_garbage));
 }
 
+/* Takes what a compaction could not free yet out of `garbage`, and returns its size. */
+static uint64_t leave_out_pinned(struct reclaimer *reclaimer, struct dead_bytes *garbage)
+{
+    if (!has_snapshot_before(reclaimer, reclaimer->pinned_sequence)) {
+        reclaimer->unpinned_size += dead_bytes_size(&reclaimer->pinned);
+        dead_bytes_deinit(&reclaimer->pinned);
+    }
+    for (size_t i = 0; i < reclaimer->pinned.count; i++) {
+        dead_bytes_remove(garbage, reclaimer->pinned.ranges[i]);
+    }
+    return dead_bytes_size(&reclaimer->pinned);
+}
+
 /* One compaction: what is free is to be measured anew for the next. */
 static void *run(void *context)
 {
@@ -283,6 +332,7 @@ static void *run(void *context)
         dead_bytes_add(&garbage, reclaimer->garbage.ranges[i]);
     }
     Q_CHECK(pthread_mutex_unlock(&reclaimer->lock) == 0);
+    const uint64_t pinned = leave_out_pinned(reclaimer, &garbage);
     struct dead_range best = {0};
     for (size_t from = 0; from < garbage.count;) {
         const struct dead_range range = choose(reclaimer, &garbage, &from);
@@ -296,7 +346,7 @@ static void *run(void *context)
         atomic_store(&reclaimer->judged_garbage, 0);
         atomic_store(&reclaimer->is_reclaiming, false);
     } else {
-        atomic_store(&reclaimer->judged_garbage, all_garbage);
+        atomic_store(&reclaimer->judged_garbage, all_garbage + pinned);
     }
     Q_CHECK(pthread_mutex_unlock(&reclaimer->compacting) == 0);
     atomic_store(&reclaimer->is_done, true);
@@ -337,6 +387,7 @@ void reclaimer_free(struct reclaimer *reclaimer)
     }
     dead_bytes_deinit(&reclaimer->garbage);
     dead_bytes_deinit(&reclaimer->sampled);
+    dead_bytes_deinit(&reclaimer->pinned);
     Q_CHECK(pthread_mutex_destroy(&reclaimer->lock) == 0);
     Q_CHECK(pthread_mutex_destroy(&reclaimer->compacting) == 0);
     heap_free(reclaimer);

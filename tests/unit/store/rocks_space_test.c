@@ -100,15 +100,20 @@ static void bench_open(struct bench *bench)
     REQUIRE(is_about(rocks_size_of(bench->rocks, from, to), ALL));
 }
 
+static void reclaim_until(struct bench *bench, struct reclaim_order order, uint64_t count)
+{
+    const uint64_t until_ms = clock_monotonic_ms() + 120000;
+    while (rocks_usage(bench->rocks).reclaims < count && clock_monotonic_ms() < until_ms) {
+        rocks_reclaim(bench->rocks, order);
+        (void)usleep(1000);
+    }
+}
+
 /* Shard 1 is deleted and flushed. */
 static void expect_space_back(struct bench *bench, struct reclaim_order order)
 {
     REQUIRE(is_about(rocks_usage(bench->rocks).size, 2 * ALL));
-    const uint64_t until_ms = clock_monotonic_ms() + 120000;
-    while (rocks_usage(bench->rocks).reclaims == 0 && clock_monotonic_ms() < until_ms) {
-        rocks_reclaim(bench->rocks, order);
-        (void)usleep(1000);
-    }
+    reclaim_until(bench, order, 1);
     REQUIRE(rocks_usage(bench->rocks).garbage == 0);
     REQUIRE(is_about(rocks_usage(bench->rocks).size, ALL));
     close_engines(bench);
@@ -149,6 +154,24 @@ TEST(values_that_became_small_are_garbage_and_only_what_stays_needs_room)
     EXPECT(is_about(rocks_usage(bench.rocks).garbage, ALL));
     expect_space_back(&bench,
                       (struct reclaim_order){.is_eager = true, .free = 3 * ALL, .need = AMPLE});
+}
+
+TEST(garbage_that_a_snapshot_kept_through_a_compaction_is_reclaimed_after_its_release)
+{
+    const struct reclaim_order order = {.is_eager = true, .free = AMPLE};
+    struct bench bench;
+    bench_open(&bench);
+    struct engine_snapshot *snapshot = bench.rocks->ops->snapshot_new(bench.rocks);
+    write_rows(&bench, 1, ENGINE_PUT, 8);
+    flush(&bench);
+    reclaim_until(&bench, order, 1);
+    EXPECT(is_about(rocks_usage(bench.rocks).size, 2 * ALL));
+    EXPECT(is_about(rocks_usage(bench.rocks).garbage, ALL));
+    bench.rocks->ops->snapshot_free(bench.rocks, snapshot);
+    reclaim_until(&bench, order, 2);
+    EXPECT(is_about(rocks_usage(bench.rocks).size, ALL) && rocks_usage(bench.rocks).garbage == 0);
+    close_engines(&bench);
+    temporary_directory_remove(&bench.directory);
 }
 
 TEST(overwritten_values_are_compacted_when_the_database_is_to_stay_small)
@@ -405,6 +428,7 @@ TEST_MAIN(CASE(the_last_reader_of_compacted_files_does_not_wait_for_their_deleti
           CASE(seven_flushes_skip_compression_after_one_that_did_not_shrink),
           CASE(deleted_rows_are_garbage_also_after_a_restart),
           CASE(a_deleted_range_is_garbage),
+          CASE(garbage_that_a_snapshot_kept_through_a_compaction_is_reclaimed_after_its_release),
           CASE(overwritten_values_are_compacted_when_the_database_is_to_stay_small),
           CASE(a_compaction_runs_if_the_live_rows_fit_although_the_estimates_margin_does_not),
           CASE(a_flush_that_spans_the_last_level_is_split_before_it_is_compacted),
