@@ -40,6 +40,9 @@ class Fleet(Cluster):
     def __exit__(self, kind, *rest):
         for node, process in self.processes.items() if kind else ():
             note("\n".join([f"node {node}:", *process.stderr().splitlines()[-25:]]))
+            with contextlib.suppress(OSError):
+                page = http_get(self.http(node), "/metrics")[2].decode()
+                note(" ".join(re.findall(r"^quorate_((?:disk_|data_|nodes_may).*)", page, re.M)))
         super().__exit__(kind, *rest)
 
     def restart(self, node, number):

@@ -24,6 +24,12 @@ def metric(nodes, name):
     return float(re.search(rf"^{re.escape(name)} (\S+)$", page, re.M)[1])
 
 
+def closing_reasons(nodes):
+    """Why node 1 has closed clients, without the many that held megabytes."""
+    lines = re.findall(r".*client_closed.*", nodes.processes[1].stderr())
+    return "\n".join([line for line in lines if not re.search(r"bytes=\d{7}", line)][-20:])
+
+
 def fill(sweep, key, size):
     count = int(size) // len(ELEMENT) // 16 * 16
     for _ in range(count // 16):
@@ -62,6 +68,8 @@ def under_pressure(mib, large, count=1, all_at_once=False, **choice):
 
             def check(what):
                 peaks.record(what)
+                if pressure.failures:
+                    note(closing_reasons(nodes))
                 pressure.check()
             commands_near_the_limit(sweep, budget, check)
             for kind in large if all_at_once else []:
