@@ -76,6 +76,16 @@ uint64_t dead_bytes_size(const struct dead_bytes *garbage)
     return size;
 }
 
+uint64_t dead_bytes_size_in(const struct dead_bytes *garbage, struct dead_range range)
+{
+    uint64_t size = 0;
+    for (size_t i = 0; i < garbage->count; i++) {
+        const struct dead_range *old = &garbage->ranges[i];
+        size += old->first <= range.last && old->last >= range.first ? old->size : 0;
+    }
+    return size;
+}
+
 void dead_bytes_deinit(struct dead_bytes *garbage)
 {
     heap_free(garbage->ranges);

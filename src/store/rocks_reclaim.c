@@ -218,22 +218,22 @@ static bool has_snapshot_before(const struct reclaimer *reclaimer, uint64_t sequ
            rocks_number(reclaimer->db, ROCKS_OLDEST_SNAPSHOT) < sequence;
 }
 
-/* Ends a compaction of `range` that has freed `freed` bytes. RocksDB does not come back to values
- * that a snapshot has kept, so with a `sequence` other than 0 the rest stays garbage. */
+/* Ends a compaction of `range` that has freed `freed` raw bytes. RocksDB does not come back to
+ * values that a snapshot has kept, so with a `sequence` other than 0 the rest stays garbage. */
 static void settle_garbage(struct reclaimer *reclaimer,
                            struct dead_range range,
                            uint64_t freed,
                            uint64_t sequence)
 {
     Q_CHECK(pthread_mutex_lock(&reclaimer->lock) == 0);
-    const uint64_t before = dead_bytes_size(&reclaimer->garbage);
-    dead_bytes_remove(&reclaimer->garbage, range);
-    const uint64_t removed = before - dead_bytes_size(&reclaimer->garbage);
-    range.size = minus_u64(removed, max_u64(freed, reclaimer->unpinned_size));
-    reclaimer->unpinned_size = minus_u64(reclaimer->unpinned_size, removed);
-    if (sequence != 0 && range.size > 0) {
-        dead_bytes_add(&reclaimer->garbage, range);
-        dead_bytes_add(&reclaimer->pinned, range);
+    const uint64_t size = min_u64(range.size, dead_bytes_size_in(&reclaimer->garbage, range));
+    const uint64_t kept =
+        sequence != 0 ? minus_u64(size, max_u64(freed, reclaimer->unpinned_size)) : 0;
+    reclaimer->unpinned_size = minus_u64(reclaimer->unpinned_size, size);
+    dead_bytes_remove(&reclaimer->garbage,
+                      (struct dead_range){range.first, range.last, size - kept});
+    if (kept > 0) {
+        dead_bytes_add(&reclaimer->pinned, (struct dead_range){range.first, range.last, kept});
         reclaimer->pinned_sequence = sequence;
     }
     dead_bytes_save(&reclaimer->garbage, reclaimer->path);
@@ -244,7 +244,7 @@ static void compact(struct reclaimer *reclaimer, struct dead_range range)
 {
     const uint64_t sequence = rocksdb_get_latest_sequence_number(reclaimer->db);
     const bool is_pinned = has_snapshot_before(reclaimer, sequence);
-    const uint64_t stored = stored_in(reclaimer, &range);
+    const uint64_t raw_size = is_pinned ? rocks_raw_size(reclaimer->db) : 0;
     const struct dead_bounds bounds = dead_bytes_bounds_of(&range);
     rocks_layout_split_wide(reclaimer->db, bytes_of(bounds.from, sizeof bounds.from),
                             bytes_of(bounds.to, sizeof bounds.to), ROCKS_COMPACTION_SIZE_MAX);
@@ -257,8 +257,8 @@ static void compact(struct reclaimer *reclaimer, struct dead_range range)
     if (atomic_load(&reclaimer->is_closing)) {
         return; /* It was cut short. */
     }
-    settle_garbage(reclaimer, range, minus_u64(stored, stored_in(reclaimer, &range)),
-                   is_pinned ? sequence : 0);
+    const uint64_t freed = is_pinned ? minus_u64(raw_size, rocks_raw_size(reclaimer->db)) : 0;
+    settle_garbage(reclaimer, range, freed, is_pinned ? sequence : 0);
     atomic_fetch_add(&reclaimer->reclaims, 1);
 }
 
