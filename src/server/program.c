@@ -34,10 +34,16 @@ void program_init(void)
         (void)__nss_configure_lookup("hosts", "files dns");
         (void)__nss_configure_lookup("passwd", "files");
     }
-    if (getpid() == 1) {
-        /* The kernel discards the signals for which a container's first process has no handler. */
-        (void)signal(SIGTERM, exit_on_signal);
-        (void)signal(SIGINT, exit_on_signal);
+    program_catch_stop();
+}
+
+void program_catch_stop(void)
+{
+    static const int SIGNALS[] = {SIGTERM, SIGINT};
+    for (size_t i = 0; i < sizeof SIGNALS / sizeof SIGNALS[0] && getpid() == 1; i++) {
+        if (program_ends_on_signal(SIGNALS[i])) {
+            (void)signal(SIGNALS[i], exit_on_signal);
+        }
     }
 }
 

@@ -7,6 +7,9 @@
 
 /* Call before any thread starts. */
 void program_init(void);
+/* The kernel discards the signals for which a container's first process has no handler, so this
+ * sets one for SIGTERM and SIGINT. Call it again after libuv has stopped watching them. */
+void program_catch_stop(void);
 /* False if the signal is ignored, or a command handles it. */
 bool program_ends_on_signal(int number);
 /* A container's first process then exits with 0 on a SIGTERM or SIGINT that it does not handle. */

@@ -8,6 +8,7 @@
 #include "server/config/cell_config.h"
 #include "server/notify.h"
 #include "server/probe.h"
+#include "server/program.h"
 #include "server/server_private.h"
 
 #include <pthread.h>
@@ -177,6 +178,7 @@ void standby_free(struct standby *standby)
     for (size_t i = 0; i < 2; i++) {
         uv_close((uv_handle_t *)&standby->signals[i], NULL);
     }
+    program_catch_stop();
     close_ports(standby);
 }
 
