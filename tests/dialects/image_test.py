@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-# time limit: 1200 s
+# time limit: 3600 s
 # long only: it builds a Debian base image and the program in it
 # runs alone: it fetches the packages of the image
 """The container image: built from the Dockerfile, run as packaging/compose*.yaml and the older
