@@ -579,7 +579,7 @@ void connection_check_time(struct connection *connection, uint64_t now_ms)
     }
     if (connection_unwritten(connection) > 0) {
         check_stuck(connection, now_ms);
-        if (now_ms - connection->moved_ms >= limits->stall_ms) {
+        if (now_ms >= connection->moved_ms + limits->stall_ms) {
             listener->stats.slow_closed++;
             log_event(LOG_WARN, "client_closed", "reason=\"does not read its replies\"");
             connection_close(connection);

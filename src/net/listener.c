@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "base/min_max.h"
 #include "base/os/clock.h"
 #include "base/os/heap.h"
 #include "net/listener_private.h"
@@ -85,10 +86,15 @@ static void on_client(uv_stream_t *socket, int status)
     }
 }
 
+/* A sweep that is late follows a pause of the event loop, and the sockets have not been polled
+ * since. It applies the time limits as of its due time, so that no client is closed for the pause.
+ */
 static void sweep(uv_timer_t *timer)
 {
     struct listener *listener = timer->data;
-    const uint64_t now_ms = clock_monotonic_ms();
+    const uint64_t due_ms = listener->swept_ms + listener->options.limits.sweep_ms;
+    listener->swept_ms = clock_monotonic_ms();
+    const uint64_t now_ms = min_u64(listener->swept_ms, due_ms);
     listener->revalidations_left = REVALIDATIONS_MAX;
     struct list *link = listener->connections.next;
     while (link != &listener->connections) {
@@ -192,6 +198,7 @@ int listener_new(struct loop *loop,
         return result == UV_EADDRINUSE ? Q_EEXIST : Q_EIO;
     }
     const uint32_t every_ms = options->limits.sweep_ms;
+    listener->swept_ms = clock_monotonic_ms();
     (void)uv_timer_start(&listener->sweep, sweep, every_ms, every_ms);
     *out_listener = listener;
     return Q_OK;

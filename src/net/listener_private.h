@@ -19,6 +19,7 @@ struct connection_pool {
 struct listener {
     uv_tcp_t socket;
     uv_timer_t sweep;
+    uint64_t swept_ms; /* When that timer last fired, or was started. */
     struct loop *loop;
     struct listener_options options;
     struct list connections;

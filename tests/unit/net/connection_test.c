@@ -3,6 +3,7 @@
 #include "unit/net/echo.h"
 
 #include <stdio.h>
+#include <time.h>
 
 /* Past what the kernel's buffers of a loopback connection take. */
 #define MUCH ((size_t)8 * 1024 * 1024)
@@ -12,6 +13,14 @@ static void run_for(struct loop *loop, uint64_t ms)
     const uint64_t until_ms = clock_monotonic_ms() + ms;
     while (clock_monotonic_ms() < until_ms) {
         loop_run_once(loop, 5);
+    }
+}
+
+static void run_until_no_session(struct echo *echo)
+{
+    const uint64_t until_ms = clock_monotonic_ms() + 10000;
+    while (echo->sessions > 0 && clock_monotonic_ms() < until_ms) {
+        loop_run_once(echo->loop, 5);
     }
 }
 
@@ -223,7 +232,7 @@ TEST(half_a_command_and_then_silence_ends_the_connection)
     run_for(echo.loop, 300);
     EXPECT(echo.sessions == 1); /* Silent, but not in the middle of anything. */
     echo.half_commands = true;
-    run_for(echo.loop, 60);
+    run_until_no_session(&echo);
     EXPECT(echo.sessions == 0);
     EXPECT(listener_stats(echo.listener).silent_closed == 1);
     (void)close(fd);
@@ -240,8 +249,56 @@ TEST(idle_clients_are_closed_only_where_a_limit_asks_for_it)
     const int fd = client_connect(listener_port(echo.listener), 0);
     run_for(echo.loop, 75);
     EXPECT(echo.sessions == 1);
-    run_for(echo.loop, 200);
+    run_until_no_session(&echo);
     EXPECT(echo.sessions == 0);
+    (void)close(fd);
+    echo_stop(&echo);
+}
+
+static void pause_loop(long ms)
+{
+    (void)nanosleep(&(struct timespec){.tv_sec = ms / 1000, .tv_nsec = ms % 1000 * 1000000}, NULL);
+}
+
+TEST(a_pause_of_the_event_loop_does_not_make_a_client_idle)
+{
+    struct connection_limits limits = connection_limits_default();
+    limits.idle_ms = 1000;
+    limits.sweep_ms = 20;
+    struct echo echo;
+    echo_start(&echo, limits);
+    const int fd = client_connect(listener_port(echo.listener), 0);
+    char answer = 0;
+    bool ended = false;
+    EXPECT(send(fd, "a", 1, 0) == 1 && client_receive(echo.loop, fd, &answer, 1, &ended) == 1);
+    EXPECT(send(fd, "b", 1, 0) == 1);
+    pause_loop(1100);
+    EXPECT(client_receive(echo.loop, fd, &answer, 1, &ended) == 1 && answer == 'b');
+    (void)close(fd);
+    echo_stop(&echo);
+}
+
+TEST(a_pause_of_the_event_loop_does_not_make_a_client_a_slow_reader)
+{
+    struct connection_limits limits = connection_limits_default();
+    limits.stall_ms = 1000;
+    limits.sweep_ms = 20;
+    limits.output_stop = MUCH;
+    struct echo echo;
+    echo_start(&echo, limits);
+    const int fd = client_connect(listener_port(echo.listener), 65536);
+    char *answer = heap_alloc(MUCH / 8);
+    bool ended = false;
+    EXPECT(send(fd, "a", 1, 0) == 1 && client_receive(echo.loop, fd, answer, 1, &ended) == 1);
+    const size_t sent = fill(&echo, fd, MUCH / 8);
+    run_for(echo.loop, 50);
+    const ssize_t early = recv(fd, answer, sent, 0);
+    EXPECT(early > 0 && (size_t)early < sent);
+    pause_loop(1100);
+    const size_t rest = sent - (size_t)early;
+    EXPECT(client_receive(echo.loop, fd, answer, rest, &ended) == rest);
+    EXPECT(listener_stats(echo.listener).slow_closed == 0);
+    heap_free(answer);
     (void)close(fd);
     echo_stop(&echo);
 }
@@ -404,6 +461,8 @@ TEST_MAIN(CASE(what_a_client_sends_comes_to_the_owner_and_the_answer_back),
           CASE(a_client_whose_output_does_not_move_is_closed_after_a_while_and_not_before),
           CASE(half_a_command_and_then_silence_ends_the_connection),
           CASE(idle_clients_are_closed_only_where_a_limit_asks_for_it),
+          CASE(a_pause_of_the_event_loop_does_not_make_a_client_idle),
+          CASE(a_pause_of_the_event_loop_does_not_make_a_client_a_slow_reader),
           CASE(the_last_answer_arrives_although_the_client_goes_on_sending),
           CASE(a_client_that_ends_its_side_still_gets_its_answer),
           CASE(a_client_that_has_gone_is_told_from_one_that_ended_its_side),
