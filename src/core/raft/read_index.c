@@ -82,8 +82,8 @@ void raft_reads_start(struct raft *raft)
               raft->read_context > raft->read_round_context && !term_has_committed(raft));
     if (raft->role == RAFT_LEADER && raft->read_context > raft->read_round_context &&
         !round_in_flight(raft) && term_has_committed(raft)) {
-        /* Only in close succession: a lone read should not wait for a follower that has gone. */
-        start_round(raft, raft->now_ms < raft->read_round_at_ms + raft->config.linger_ms);
+        /* If a chosen follower has gone, one round waits linger_ms for it. */
+        start_round(raft, raft->config.linger_ms > 0);
     }
 }
 

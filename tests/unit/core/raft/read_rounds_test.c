@@ -37,15 +37,17 @@ static void start_reading(struct one *one)
     REQUIRE(is_asked(one, 2) && is_asked(one, 3) && confirms(one, 2, context));
 }
 
-TEST(rounds_in_close_succession_ask_only_the_fastest_majority)
+TEST(rounds_ask_only_the_fastest_majority)
 {
     static struct one one;
     start_reading(&one);
     const uint64_t context = start_round(&one);
     EXPECT(is_asked(&one, 2) && !is_asked(&one, 3) && confirms(&one, 2, context));
     one_advance(&one, LINGER_MS);
+    EXPECT(confirms(&one, 2, start_round(&one)));
+    one_advance(&one, LINGER_MS);
     (void)start_round(&one);
-    EXPECT(is_asked(&one, 2) && is_asked(&one, 3));
+    EXPECT(is_asked(&one, 2) && !is_asked(&one, 3));
 }
 
 TEST(the_other_follower_takes_over_when_the_fast_one_is_silent)
@@ -82,6 +84,6 @@ TEST(a_follower_confirms_its_own_read_where_two_nodes_are_a_majority)
     EXPECT(!raft_read_confirmed_by(&one.raft, 2, one.raft.hard.term, &index));
 }
 
-TEST_MAIN(CASE(rounds_in_close_succession_ask_only_the_fastest_majority),
+TEST_MAIN(CASE(rounds_ask_only_the_fastest_majority),
           CASE(the_other_follower_takes_over_when_the_fast_one_is_silent),
           CASE(a_follower_confirms_its_own_read_where_two_nodes_are_a_majority))
