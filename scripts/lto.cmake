@@ -50,7 +50,7 @@ if(QUORATE_LTO AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_BUILD_TYPE STREQ
     front/resp/resp_wait.c front/resp/swap_gate.c
     # A turn of the loop, and the messages of Raft.
     core/raft/collect.c core/raft/configuration.c core/raft/membership.c core/raft/message.c
-    core/raft/progress.c core/raft/transfer.c wire/frame.c
+    core/raft/progress.c core/raft/transfer.c wire/duplex.c wire/frame.c
     node/background/bulk_scan.c node/memory_turn.c node/raft/follower_lag.c
     node/dispatch.c node/turn.c node/links/peer_message.c node/links/send.c
     node/control/membership/epoch_fence.c node/control/membership/policy.c

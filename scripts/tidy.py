@@ -31,7 +31,7 @@ ROOMS = {
              "store/ingester.h", "store/wal_history.h"],
     "front": ["base/", "db/", "front/", "node/", "wire/"],
     "tls": ["base/", "tls/"],
-    "net": ["base/", "net/", "tls/", "wire/frame.h"],
+    "net": ["base/", "net/", "tls/", "wire/duplex.h", "wire/frame.h"],
     "cli": ["base/", "cli/", "client/transport.h", "core/cluster/slot.h", "db/command.h",
             "db/command_options.h", "db/reply_outcome.h", "db/types/type.h", "tls/", "wire/",
             "core/cluster/import_record.h", "core/cluster/map.h", "db/archive/",

@@ -36,6 +36,9 @@ static void reset_link(void *context, node_id to)
     const node_id place = host_place_of(host, to);
     if (place != NODE_NONE && !is_behind_proxy(host->world, host->id, place)) {
         world_trace(host->world, "node %u dials node %u again", host->id, place);
+        if (network_has_returned_frames(&host->world->network, host->id, place)) {
+            faults_break(host->world, place, host->id);
+        }
         faults_break(host->world, host->id, place);
     }
 }

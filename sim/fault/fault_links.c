@@ -29,12 +29,21 @@ static void dial_later(struct world *world, node_id from, node_id to)
                                                .b = to});
 }
 
-void faults_break(struct world *world, node_id from, node_id to)
+static void break_one(struct world *world, node_id from, node_id to)
 {
     if (network_is_connected(&world->network, from, to)) {
         network_break(&world->network, from, to);
         tell(world, from, to, false);
         dial_later(world, from, to);
+    }
+}
+
+void faults_break(struct world *world, node_id from, node_id to)
+{
+    const bool takes_returned = network_has_returned_frames(&world->network, to, from);
+    break_one(world, from, to);
+    if (takes_returned) {
+        break_one(world, to, from);
     }
 }
 

@@ -58,6 +58,7 @@ struct event {
     uint64_t a;
     uint64_t b;
     bool is_sent_back; /* A message that travels on the connection that `node` has dialled. */
+    bool is_returned;  /* Likewise, but with the faults of its own direction (wire/duplex.h). */
     bool is_partial; /* A message without data: a large frame is arriving, and is not whole yet. */
     void *data;      /* Owned by the event; whoever pops it frees it. */
     size_t size;

@@ -149,13 +149,22 @@ static void env_peer_end(void *context, node_id to)
                                 .cluster_id =
                                     host->node == NULL ? 0 : node_cluster_id(host->node->ctx),
                                 .body = buf_bytes(&host->outgoing)};
-    const struct network_way way = {.from = host->id, .to = to, .frame = &frame};
+    const struct network_way way = {.from = host->id,
+                                    .to = to,
+                                    .frame = &frame,
+                                    .shares = frame.to != NODE_NONE &&
+                                              node_has_version(host->node->ctx, CLUSTER_VERSION_5)};
     host_check_leaving(host, to, frame.body);
     host->sending_to = NODE_NONE;
     const uint64_t lost = host->world->network.lost;
     network_carry(&host->world->network, host->world->now_us, &way);
     trace_message(host->world, host->id, "->", to, frame.body,
                   host->world->network.lost > lost ? " (lost)" : "");
+    if (host->world->network.overtakers > 0) {
+        violation_report(&host->world->violation, "order",
+                         "a frame from %u to %u overtakes one on their other connection", host->id,
+                         to);
+    }
 }
 
 static void env_log_start(void *context)
@@ -384,8 +393,11 @@ void host_message(struct host *host, struct event *event)
     if (err == Q_ECORRUPT || err == Q_EAGAIN) {
         world_trace(world, "node %u breaks the connection of %u: %s", host->id, from,
                     err == Q_EAGAIN ? "it ended within a frame" : "a frame is wrong");
-        faults_break(world, event->is_sent_back ? host->id : from,
-                     event->is_sent_back ? from : host->id);
+        const bool is_own = event->is_sent_back || event->is_returned;
+        faults_break(world, is_own ? host->id : from, is_own ? from : host->id);
+    }
+    if (err == Q_OK) {
+        network_note_arrival(&world->network, event, &frame, world->now_us);
     }
     if (err == Q_EBUSY ||
         (err == Q_OK && (frame.flags & FRAME_CONTROL) == 0 && !event->is_sent_back)) {

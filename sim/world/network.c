@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "base/min_max.h"
 #include "base/os/heap.h"
 #include "sim/world/draw.h"
 
@@ -68,6 +69,12 @@ static struct network_link *link_of(struct network *network, const struct networ
                              : &network->links[way->from][way->to];
 }
 
+/* The link whose connection carries the frame. */
+static struct network_link *carrier_of(struct network *network, const struct network_way *way)
+{
+    return way->is_returned ? &network->links[way->to][way->from] : link_of(network, way);
+}
+
 /* One copy of the frame on its way. */
 static void launch(struct network *network,
                    uint64_t at_us,
@@ -75,7 +82,7 @@ static void launch(struct network *network,
                    enum network_spoil spoil)
 {
     const struct frame *frame = way->frame;
-    const struct network_link *link = link_of(network, way);
+    const struct network_link *link = carrier_of(network, way);
     size_t size = FRAME_HEADER_SIZE + frame->body.size;
     uint8_t *data = heap_alloc_raw(size);
     if (frame->body.size > 0) {
@@ -94,6 +101,7 @@ static void launch(struct network *network,
                                                 .a = way->from,
                                                 .b = link->epoch,
                                                 .is_sent_back = way->is_sent_back,
+                                                .is_returned = way->is_returned,
                                                 .data = data,
                                                 .size = size});
 }
@@ -158,7 +166,8 @@ static void launch_partials(struct network *network,
                                                     .kind = EVENT_MESSAGE,
                                                     .node = way->to,
                                                     .a = way->from,
-                                                    .b = link_of(network, way)->epoch,
+                                                    .b = carrier_of(network, way)->epoch,
+                                                    .is_returned = way->is_returned,
                                                     .is_partial = true});
     }
 }
@@ -172,7 +181,27 @@ void network_send(struct network *network, uint64_t now_us, const struct frame *
 /* A frame that is older when it comes is as good as one of the past that comes again. */
 #define LATE_US 100000
 
-void network_carry(struct network *network, uint64_t now_us, const struct network_way *way)
+/* Returns when a frame that is due at `at_us` arrives, behind the others on its connection. */
+static uint64_t keep_order(struct network *network, const struct network_way *way, uint64_t at_us)
+{
+    struct network_link *link = link_of(network, way);
+    const bool is_control = (way->frame->flags & FRAME_CONTROL) != 0;
+    uint64_t *own_us = is_control ? &link->control_last_at_us : &link->last_at_us;
+    uint64_t *returned_us = &link->returned_last_at_us[is_control];
+    uint64_t *last_at_us = way->is_returned ? returned_us : own_us;
+    if (!network->options.reorder) {
+        at_us = at_us < *last_at_us ? *last_at_us : at_us;
+        network->overtakers += way->shares && !is_control &&
+                               at_us < (way->is_returned ? link->shared_own_at_us : *returned_us);
+    }
+    if (way->shares && !is_control && !way->is_returned) {
+        link->shared_own_at_us = at_us;
+    }
+    *last_at_us = at_us;
+    return at_us;
+}
+
+static void carry(struct network *network, uint64_t now_us, const struct network_way *way)
 {
     const struct frame *frame = way->frame;
     const node_id from = way->from;
@@ -185,7 +214,8 @@ void network_carry(struct network *network, uint64_t now_us, const struct networ
     const struct network_options *options = &network->options;
     struct network_link *link = link_of(network, way);
     network->sent++;
-    if (!link->is_connected || link->is_half_open || link->blocks > 0 ||
+    const struct network_link *carrier = carrier_of(network, way);
+    if (!carrier->is_connected || carrier->is_half_open || link->blocks > 0 ||
         draw_ppm(&network->prng, options->loss_ppm)) {
         network->lost++;
         return;
@@ -200,11 +230,7 @@ void network_carry(struct network *network, uint64_t now_us, const struct networ
     if (delay_us > LATE_US && at_us > network->replays_until_us) {
         network->replays_until_us = at_us;
     }
-    uint64_t *last_at_us = is_control ? &link->control_last_at_us : &link->last_at_us;
-    if (!options->reorder && at_us < *last_at_us) {
-        at_us = *last_at_us;
-    }
-    *last_at_us = at_us;
+    at_us = keep_order(network, way, at_us);
     if (!is_control && !way->is_sent_back && rate > 0) {
         launch_partials(network, way, at_us, size * 1000000 / rate);
     }
@@ -218,6 +244,22 @@ void network_carry(struct network *network, uint64_t now_us, const struct networ
         network->replays_until_us =
             again_us > network->replays_until_us ? again_us : network->replays_until_us;
     }
+}
+
+void network_carry(struct network *network, uint64_t now_us, const struct network_way *way)
+{
+    struct frame frame = *way->frame;
+    struct network_way chosen = *way;
+    chosen.frame = &frame;
+    if (way->shares) {
+        const bool is_control = (frame.flags & FRAME_CONTROL) != 0;
+        struct duplex *duplex = &link_of(network, way)->duplex[is_control];
+        duplex_stamp(duplex, &frame);
+        chosen.is_returned =
+            duplex_choose(duplex, is_control, FRAME_HEADER_SIZE + frame.body.size, now_us / 1000);
+        network->returned += chosen.is_returned;
+    }
+    carry(network, now_us, &chosen);
 }
 
 bool network_takes(
@@ -249,7 +291,9 @@ int network_arrive(const struct network *network,
     const node_id from = (node_id)event->a;
     const struct network_link *link = event->is_sent_back ? &network->links[event->node][from]
                                                           : &network->links[from][event->node];
-    if (link->blocks > 0 || link->epoch != event->b) {
+    const struct network_link *carrier =
+        event->is_returned ? &network->links[event->node][from] : link;
+    if (link->blocks > 0 || carrier->epoch != event->b) {
         return Q_ENOTFOUND;
     }
     if (event->is_partial) {
@@ -267,6 +311,22 @@ int network_arrive(const struct network *network,
     }
     *out_frame = frame;
     return Q_OK;
+}
+
+void network_note_arrival(struct network *network,
+                          const struct event *event,
+                          const struct frame *frame,
+                          uint64_t now_us)
+{
+    struct network_link *back = &network->links[event->node][event->a];
+    if (back->is_connected && frame->from == event->a && frame->to == event->node) {
+        duplex_note(&back->duplex[(frame->flags & FRAME_CONTROL) != 0], frame, now_us / 1000);
+    }
+}
+
+bool network_has_returned_frames(const struct network *network, node_id from, node_id to)
+{
+    return duplex_has_returned_frames(&network->links[from][to].duplex[0]);
 }
 
 void network_block(struct network *network, node_id from, node_id to, bool blocked)
@@ -302,7 +362,7 @@ void network_connect(struct network *network, node_id from, node_id to)
     network->links[from][to].is_half_open = false;
 }
 
-void network_break(struct network *network, node_id from, node_id to)
+static void end_connection(struct network *network, node_id from, node_id to)
 {
     struct network_link *link = &network->links[from][to];
     link->is_connected = false;
@@ -312,12 +372,26 @@ void network_break(struct network *network, node_id from, node_id to)
     link->queue_ends_us = 0;
     link->control_last_at_us = 0;
     link->control_ends_us = 0;
+    link->shared_own_at_us = 0;
+    memset(network->links[to][from].returned_last_at_us, 0, sizeof link->returned_last_at_us);
+}
+
+void network_break(struct network *network, node_id from, node_id to)
+{
+    end_connection(network, from, to);
+    for (size_t channel = 0; channel < 2; channel++) {
+        duplex_reset(&network->links[from][to].duplex[channel]);
+        network->links[from][to].returned_last_at_us[channel] = 0;
+        if (from < to) {
+            duplex_reset(&network->links[to][from].duplex[channel]);
+        }
+    }
 }
 
 void network_half_open(struct network *network, node_id from, node_id to)
 {
     const bool is_connected = network->links[from][to].is_connected;
-    network_break(network, from, to);
+    end_connection(network, from, to);
     network->links[from][to].is_connected = is_connected;
     network->links[from][to].is_half_open = is_connected;
 }
@@ -347,8 +421,8 @@ void network_spoil(
 uint64_t network_last_arrival(const struct network *network, node_id from, node_id to)
 {
     const struct network_link *link = &network->links[from][to];
-    return link->last_at_us > link->control_last_at_us ? link->last_at_us
-                                                       : link->control_last_at_us;
+    return max_u64(max_u64(link->last_at_us, link->control_last_at_us),
+                   max_u64(link->returned_last_at_us[0], link->returned_last_at_us[1]));
 }
 
 static void take_faults_away(struct network_options *options)

@@ -12,6 +12,9 @@
  *
  * Frames flagged FRAME_CONTROL have their own queue and order, like the server's control connection
  * (net/control_link). The two queues share the link's bandwidth and its faults.
+ *
+ * From cluster version 5 on, wire/duplex may return a frame on the receiver's connection. It then
+ * has the bandwidth and the blocks of its own direction, but that connection's order and fate.
  */
 #ifndef Q_SIM_WORLD_NETWORK_H
 #define Q_SIM_WORLD_NETWORK_H
@@ -22,6 +25,7 @@
 #include "sim/run/options.h"
 #include "sim/world/events.h"
 #include "sim/world/limits.h"
+#include "wire/duplex.h"
 #include "wire/frame.h"
 
 /* The sender's queue of a link without a cap: PEER_QUEUE_SIZE_MAX of net/peer_link.h. */
@@ -52,6 +56,10 @@ struct network_link {
     uint64_t bytes_queued;    /* All that has entered the queue, on any connection. */
     uint64_t control_ends_us; /* As queue_ends_us and last_at_us, for the control connection. */
     uint64_t control_last_at_us;
+    uint64_t shared_own_at_us; /* As last_at_us, without frames that are sent back. */
+    /* These two by channel: data, then control. */
+    struct duplex duplex[2];
+    uint64_t returned_last_at_us[2]; /* As last_at_us, on the receiver's connection. */
     enum network_spoil spoil;
     uint32_t spoil_after; /* Frames that go by before the one that is spoilt. */
 };
@@ -68,6 +76,8 @@ struct network {
     uint64_t sent;
     uint64_t lost;
     uint64_t spoilt;
+    uint64_t returned;
+    uint64_t overtakers; /* Data frames that changed connections, and arrive before earlier ones. */
 };
 
 void network_init(struct network *network,
@@ -83,6 +93,8 @@ struct network_way {
     node_id to;
     const struct frame *frame; /* Borrowed. */
     bool is_sent_back;         /* On the connection of `to`, whose faults it shares. */
+    bool shares;               /* Its sender is a member at cluster version 5. */
+    bool is_returned;          /* Set by network_carry. */
 };
 void network_carry(struct network *network, uint64_t now_us, const struct network_way *way);
 /* False when the sender's queue for that peer is full. */
@@ -98,6 +110,13 @@ uint64_t network_bytes_to(const struct network *network, node_id to);
 int network_arrive(const struct network *network,
                    const struct event *event,
                    struct frame *out_frame);
+/* Call it with each frame that is delivered. */
+void network_note_arrival(struct network *network,
+                          const struct event *event,
+                          const struct frame *frame,
+                          uint64_t now_us);
+/* Whether `from` has data frames under way on the connection of `to`. */
+bool network_has_returned_frames(const struct network *network, node_id from, node_id to);
 
 /* Each block is taken back by one unblocking. */
 void network_block(struct network *network, node_id from, node_id to, bool blocked);

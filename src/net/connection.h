@@ -76,16 +76,20 @@ struct connection_owner {
 /* A reply may come later than its request: call this when output appeared or the owner is no longer
  * full. Takes note only; cheap to repeat. */
 void connection_wake(struct connection *connection);
+/* Writes the owner's output now, instead of at the end of the turn. It never closes the connection:
+ * the input of a broken one is still read. */
+void connection_write_now(struct connection *connection);
+bool connection_is_encrypted(const struct connection *connection);
 
 /* For the listener alone: takes the client of `fd` (-1: the next that waits), or refuses it. */
 void connection_accept(struct listener *listener, int fd);
-/* For the listener alone: closes at once. */
+/* Closes at once. Not from a callback of this connection. */
 void connection_close(struct connection *connection);
 /* For the listener alone: enforces the time limits. */
 void connection_check_time(struct connection *connection, uint64_t now_ms);
 /* The address that the client connected to; `out` has ADDRESS_TEXT_SIZE_MAX bytes. */
 void connection_print_local(const struct connection *connection, char *out);
-/* For display only. */
+/* For display and socket options only. */
 int connection_descriptor(const struct connection *connection);
 
 #endif

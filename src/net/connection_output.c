@@ -147,3 +147,14 @@ bool connection_send_output(struct connection *connection, struct buf *output)
     }
     return true;
 }
+
+void connection_write_now(struct connection *connection)
+{
+    struct buf *output = connection->listener->options.owner.output(connection->session);
+    (void)connection_send_output(connection, output); /* Reading finds a failure too. */
+}
+
+bool connection_is_encrypted(const struct connection *connection)
+{
+    return connection->tls != NULL;
+}

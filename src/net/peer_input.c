@@ -15,8 +15,6 @@
 #define CONNECTIONS_MAX ((size_t)4 * CLUSTER_NODES_MAX)
 /* Appends come in runs of megabytes; small reads would cut them into hundreds of calls. */
 #define READ_SIZE ((size_t)256 * 1024)
-/* Buffers that grew for a large frame are given back when empty. */
-#define KEEP_SIZE ((size_t)2 * 1024 * 1024)
 
 /* A peer that is refused dials again and again; one line in so long says it well enough. */
 #define LOG_EVERY_MS 5000
@@ -26,16 +24,16 @@ struct peer_input {
     struct peer_input_options options;
     struct peer_input_stats stats;
     struct list sources; /* Oldest first. */
-    uint64_t log_at_ms;  /* The next refusal from then on is logged. */
+    uint64_t opened_count;
+    uint64_t log_at_ms; /* The next refusal from then on is logged. */
 };
 
 /* One incoming connection. */
 struct source {
     struct peer_input *input;
-    struct connection *connection;
+    struct peer_carrier carrier;
     struct list link;
     struct buf in;       /* Owned. */
-    struct buf out;      /* Owned. */
     uint64_t cluster_id; /* These two as its last frame said. */
     node_id from;
     bool is_bad;
@@ -46,7 +44,8 @@ static void *opened(void *context, struct connection *connection, const char *pe
 {
     struct source *source = heap_alloc(sizeof *source);
     source->input = context;
-    source->connection = connection;
+    source->carrier.connection = connection;
+    source->carrier.serial = ++source->input->opened_count;
     list_append(&source->input->sources, &source->link);
     (void)snprintf(source->address, sizeof source->address, "%s", peer);
     if (source->input->options.accepted != NULL) {
@@ -58,11 +57,7 @@ static void *opened(void *context, struct connection *connection, const char *pe
 static uint8_t *reserve(void *session, size_t size)
 {
     struct source *source = session;
-    /* A frame of megabytes: make room for all of it in one step instead of doubling towards it. */
-    const size_t announced = frame_announced_size(buf_bytes(&source->in));
-    const size_t missing =
-        announced > buf_size(&source->in) ? announced - buf_size(&source->in) : 0;
-    return buf_reserve(&source->in, missing > size ? missing : size);
+    return frame_input_reserve(&source->in, size);
 }
 
 static void drop(struct source *source, uint64_t *counter, const char *reason)
@@ -98,15 +93,15 @@ static bool judge(struct source *source, const struct frame *frame)
     return true;
 }
 
-static void report_arrival(const struct source *source)
+static void tell_link(struct source *source, const struct frame *frame)
 {
     const struct peer_input_options *options = &source->input->options;
-    const struct bytes in = buf_bytes(&source->in);
-    struct frame header;
-    if (options->data_arrived != NULL && frame_peek(in, &header) &&
-        (header.flags & FRAME_CONTROL) == 0) {
-        options->data_arrived(options->context, &header,
-                              in.size > READ_SIZE && frame_announced_size(in) > in.size);
+    if ((frame->flags & FRAME_SHARES) == 0 || options->link_to_sender == NULL) {
+        return;
+    }
+    struct peer_link *link = options->link_to_sender(options->context, frame);
+    if (link != NULL) {
+        peer_link_note_frame(link, frame, &source->carrier);
     }
 }
 
@@ -118,11 +113,11 @@ static void identify(struct source *source)
         .flags = FRAME_IDENTIFY,
         .cluster_id = options->cluster_id != NULL ? options->cluster_id(options->context) : 0,
         .from = options->self(options->context)};
-    if (buf_size(&source->out) == 0) {
-        uint8_t *room = buf_reserve(&source->out, FRAME_HEADER_SIZE);
+    if (buf_size(&source->carrier.out) == 0) {
+        uint8_t *room = buf_reserve(&source->carrier.out, FRAME_HEADER_SIZE);
         Q_CHECK(frame_seal(room, FRAME_HEADER_SIZE, &answer) == Q_OK);
-        buf_added(&source->out, FRAME_HEADER_SIZE);
-        connection_wake(source->connection);
+        buf_added(&source->carrier.out, FRAME_HEADER_SIZE);
+        connection_wake(source->carrier.connection);
     }
 }
 
@@ -132,7 +127,7 @@ static void added(void *session, size_t size)
     struct peer_input *input = source->input;
     buf_added(&source->in, size);
     input->stats.bytes += size;
-    report_arrival(source);
+    frame_input_report(&source->in, 0, input->options.data_arrived, input->options.context);
     while (!source->is_bad) {
         struct frame frame;
         size_t consumed = 0;
@@ -154,19 +149,18 @@ static void added(void *session, size_t size)
         if ((frame.flags & FRAME_IDENTIFY) != 0) {
             identify(source);
         } else {
+            tell_link(source, &frame);
             input->options.receive(input->options.context, &frame);
         }
         buf_trim(&source->in, consumed);
     }
-    if (buf_size(&source->in) == 0) {
-        buf_recycle(&source->in, KEEP_SIZE);
-    }
+    frame_input_recycle(&source->in);
 }
 
 static struct buf *output(void *session)
 {
     struct source *source = session;
-    return &source->out;
+    return &source->carrier.out;
 }
 
 static bool never(void *session)
@@ -191,7 +185,7 @@ static void closed(void *session)
     struct source *source = session;
     list_remove(&source->link);
     buf_deinit(&source->in);
-    buf_deinit(&source->out);
+    peer_carrier_deinit(&source->carrier);
     heap_free(source);
 }
 
@@ -227,6 +221,8 @@ int peer_input_new(struct loop *loop,
     };
     listener_options.limits.connections_max = CONNECTIONS_MAX;
     listener_options.limits.read_size = READ_SIZE;
+    /* A link bounds what it returns, and input must not wait for that. */
+    listener_options.limits.output_stop = SIZE_MAX;
     listener_options.limits.keepalive_s = 10;
     const int result = listener_new(loop, &listener_options, &input->listener, error, error_size);
     if (result != Q_OK) {
@@ -259,12 +255,13 @@ void peer_input_send_back(struct peer_input *input, const struct frame *frame)
         if (source->from != frame->to || source->cluster_id != frame->cluster_id) {
             continue;
         }
-        if (buf_size(&source->out) < PEER_BACK_SIZE_MAX) {
-            uint8_t *room = buf_reserve(&source->out, size);
+        struct buf *out = &source->carrier.out;
+        if (buf_size(out) < PEER_BACK_SIZE_MAX) {
+            uint8_t *room = buf_reserve(out, size);
             memcpy(room + FRAME_HEADER_SIZE, frame->body.data, frame->body.size);
             Q_CHECK(frame_seal(room, size, frame) == Q_OK);
-            buf_added(&source->out, size);
-            connection_wake(source->connection);
+            buf_added(out, size);
+            connection_wake(source->carrier.connection);
         }
     }
 }

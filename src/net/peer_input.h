@@ -1,17 +1,19 @@
 /* The incoming half of the talk between nodes: a listener whose connections carry frames to us.
  *
  * Every frame must be whole and for us; the first one that is not ends its connection. Whether the
- * sender is known is for the receiver to judge. Only peer_input_send_back and the answer to a
- * FRAME_IDENTIFY write on these connections.
+ * sender is known is for the receiver to judge. These connections also carry the frames that a link
+ * returns (struct peer_carrier), those of peer_input_send_back, and the answer to a FRAME_IDENTIFY.
  */
 #ifndef Q_NET_PEER_INPUT_H
 #define Q_NET_PEER_INPUT_H
 
 #include "base/ids.h"
+#include "net/frame_input.h"
 #include "net/listener.h"
 #include "wire/frame.h"
 
 struct peer_input;
+struct peer_link;
 
 struct peer_input_options {
     struct address address;
@@ -26,9 +28,10 @@ struct peer_input_options {
     /* A message, borrowed during the call. Its cluster id is the receiver's to judge: a node of
      * another cluster, or of none yet, may have to be answered. */
     void (*receive)(void *context, const struct frame *frame);
-    /* Bytes of the frame with this unverified header have arrived on a data connection. Called once
-     * for each read. May be NULL. */
-    void (*data_arrived)(void *context, const struct frame *header, bool is_in_large_frame);
+    data_arrived_fn data_arrived; /* May be NULL. */
+    /* This node's link to the sender of a frame, for the frame's channel; NULL = none. The function
+     * may be NULL too. */
+    struct peer_link *(*link_to_sender)(void *context, const struct frame *frame);
     /* Somebody has connected. May be NULL. */
     void (*accepted)(void *context);
 };

@@ -5,7 +5,9 @@
 #include "base/os/clock.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
+#include "net/connection.h"
 #include "net/dialer.h"
+#include "wire/duplex.h"
 
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -28,6 +30,9 @@
 #define KEEP_SIZE ((size_t)16 * 1024 * 1024)
 /* Of the queue, what is encrypted for one write. With TLS headers it fits a 256 KiB buffer. */
 #define SEAL_SIZE ((size_t)240 * 1024)
+/* Of one read: while the peer may return frames, and otherwise. */
+#define READ_SIZE       ((size_t)64 * 1024)
+#define SMALL_READ_SIZE ((size_t)4 * 1024)
 
 enum link_state { LINK_WAITING, LINK_DIALLING, LINK_HANDSHAKING, LINK_CONNECTED, LINK_BREAKING };
 
@@ -55,15 +60,15 @@ struct peer_link {
     char reason[DIALER_REASON_SIZE]; /* Of the failure that was logged last. */
     uint64_t reason_at_ms;
     struct peer_link_stats stats;
-    /* The peer seldom writes here; reading also tells us when it hangs up. */
-    uint8_t input[PEER_BACK_SIZE_MAX];
-    size_t input_size;
+    struct duplex duplex;
+    struct peer_carrier *carrier; /* Borrowed; NULL = none. Only while CONNECTED. */
+    struct buf input;             /* Owned. Reading also tells when the peer hangs up. */
     bool ignores_input; /* Of this connection: it has brought something other than such frames. */
     struct tls_channel *tls; /* Owned; NULL = this connection is plain. */
-    uint8_t ciphertext[4096];
-    bool has_answered;    /* In this handshake. */
-    bool was_turned_down; /* The last handshake failed: another address may be the right one. */
-    bool tries_plain;     /* At the next dial. */
+    struct buf ciphertext;   /* Owned. Room for one read. */
+    bool has_answered;       /* In this handshake. */
+    bool was_turned_down;    /* The last handshake failed: another address may be the right one. */
+    bool tries_plain;        /* At the next dial. */
 };
 
 static void dial_later(struct peer_link *link);
@@ -73,6 +78,8 @@ static void release(struct peer_link *link)
     if (link->is_closing && link->state == LINK_WAITING && !link->timer_is_open) {
         buf_deinit(&link->queue);
         buf_deinit(&link->writing);
+        buf_deinit(&link->input);
+        buf_deinit(&link->ciphertext);
         heap_free(link);
     }
 }
@@ -132,6 +139,25 @@ static void give_up_handshake(struct peer_link *link, const char *reason)
     uv_close((uv_handle_t *)&link->socket, socket_closed);
 }
 
+/* Goes back to the link's own connection. `closes`: the carrier's connection ends too. */
+static void leave_carrier(struct peer_link *link, bool closes)
+{
+    struct peer_carrier *carrier = link->carrier;
+    link->carrier = NULL;
+    duplex_reset(&link->duplex);
+    if (carrier != NULL) {
+        carrier->link = NULL;
+        if (closes) {
+            connection_close(carrier->connection);
+        }
+    }
+}
+
+static size_t carrier_queue_size(const struct peer_link *link)
+{
+    return link->carrier != NULL ? buf_size(&link->carrier->out) : 0;
+}
+
 /* The connection is over. */
 static void break_off(struct peer_link *link, const char *reason)
 {
@@ -148,6 +174,8 @@ static void break_off(struct peer_link *link, const char *reason)
     }
     note_life(link);
     link->state = LINK_BREAKING;
+    /* Queued frames must not arrive among those of the next connection. */
+    leave_carrier(link, carrier_queue_size(link) > 0);
     loop_unmark(&link->work);
     uv_close((uv_handle_t *)&link->socket, socket_closed);
     if (!link->in_message) {
@@ -164,38 +192,88 @@ static void break_with_error(struct peer_link *link, int error)
     break_off(link, error == UV_EOF ? "closed by the peer" : uv_strerror(error));
 }
 
+/* After a hang-up the peer's last frames may still be unread. Reading finds the end behind them. */
+static void fail_write(struct peer_link *link, int error)
+{
+    if (link->state != LINK_CONNECTED || (error != UV_EPIPE && error != UV_ECONNRESET)) {
+        break_with_error(link, error);
+    }
+}
+
+/* The loop's own clock costs no call for each frame. */
+static uint64_t turn_ms(const struct peer_link *link)
+{
+    return uv_now(loop_uv(link->loop));
+}
+
+static bool shares(const struct peer_link *link)
+{
+    return link->options.shares != NULL && link->options.shares(link->options.context);
+}
+
+static bool gets_returned_frames(const struct peer_link *link)
+{
+    const struct peer_link_options *options = &link->options;
+    return options->peer < LINK_NONMEMBER_FIRST &&
+           options->self(options->context) < options->peer && shares(link);
+}
+
+static size_t read_size(const struct peer_link *link)
+{
+    return gets_returned_frames(link) ? READ_SIZE : SMALL_READ_SIZE;
+}
+
 static void reserve(uv_handle_t *handle, size_t suggested, uv_buf_t *out)
 {
     (void)suggested;
     struct peer_link *link = handle->data;
-    if (link->tls != NULL) {
-        *out = uv_buf_init((char *)link->ciphertext, sizeof link->ciphertext);
-        return;
-    }
-    *out = uv_buf_init((char *)link->input + link->input_size,
-                       (unsigned)(sizeof link->input - link->input_size));
+    const size_t size = read_size(link);
+    uint8_t *room = link->tls != NULL ? buf_reserve(&link->ciphertext, size)
+                                      : frame_input_reserve(&link->input, size);
+    *out = uv_buf_init((char *)room, (unsigned)size);
 }
 
-static void take_frames(struct peer_link *link)
+/* False: the input is not a frame of the peer for this node. */
+static bool take_frames(struct peer_link *link)
 {
     const struct peer_link_options *options = &link->options;
-    while (!link->ignores_input && !link->is_closing) {
+    while (link->state == LINK_CONNECTED) {
         struct frame frame;
         size_t size = 0;
-        const int result = frame_parse(bytes_of(link->input, link->input_size), &frame, &size);
-        if (result == Q_EAGAIN && link->input_size < sizeof link->input) {
-            return;
+        const int result = frame_parse(buf_bytes(&link->input), &frame, &size);
+        if (result == Q_EAGAIN) {
+            return frame_announced_size(buf_bytes(&link->input)) <= PEER_BACK_SIZE_MAX ||
+                   gets_returned_frames(link);
         }
         if (result != Q_OK || options->receive == NULL || frame.from != options->peer ||
             !frame_is_for(&frame, options->self(options->context))) {
-            link->ignores_input = true;
-            break;
+            return false;
+        }
+        if (frame.from > frame.to) {
+            duplex_note(&link->duplex, &frame, turn_ms(link));
         }
         options->receive(options->context, &frame);
-        link->input_size -= size;
-        memmove(link->input, link->input + size, link->input_size);
+        buf_trim(&link->input, size);
     }
-    link->input_size = 0;
+    return true;
+}
+
+static void take_input(struct peer_link *link, size_t size)
+{
+    if (size == 0 || link->ignores_input) {
+        return;
+    }
+    buf_added(&link->input, size);
+    frame_input_report(&link->input, FRAME_SHARES, link->options.data_arrived,
+                       link->options.context);
+    if (!take_frames(link)) {
+        link->ignores_input = true;
+        buf_clear(&link->input);
+        if (gets_returned_frames(link)) {
+            break_off(link, "it has sent a damaged frame, or something else");
+        }
+    }
+    frame_input_recycle(&link->input);
 }
 
 static void on_written(uv_write_t *request, int status)
@@ -204,7 +282,7 @@ static void on_written(uv_write_t *request, int status)
     link->is_writing = false;
     buf_recycle(&link->writing, KEEP_SIZE);
     if (status != 0) {
-        break_with_error(link, status);
+        fail_write(link, status);
     } else if (!link->is_closing) {
         loop_mark(link->loop, LOOP_PEERS, &link->work);
     }
@@ -221,7 +299,8 @@ static void write_all(struct peer_link *link, struct buf *output)
     uv_buf_t piece = {.base = (char *)(uintptr_t)all.data, .len = all.size};
     const int written = uv_try_write((uv_stream_t *)&link->socket, &piece, 1);
     if (written < 0 && written != UV_EAGAIN) {
-        break_with_error(link, written);
+        buf_clear(output);
+        fail_write(link, written);
         return;
     }
     buf_trim(output, written > 0 ? (size_t)written : 0);
@@ -256,6 +335,16 @@ static void flush_tls(struct peer_link *link)
     } while (link->state == LINK_CONNECTED && !link->is_writing && buf_size(&link->queue) > 0);
 }
 
+static void return_queue(struct peer_link *link)
+{
+    struct peer_carrier *carrier = link->carrier;
+    Q_CHECK(carrier != NULL);
+    link->stats.returned_bytes += buf_size(&link->queue);
+    buf_append(&carrier->out, buf_bytes(&link->queue));
+    buf_clear(&link->queue);
+    connection_write_now(carrier->connection);
+}
+
 static void flush(struct loop_work *work)
 {
     struct peer_link *link = LIST_ITEM(work, struct peer_link, work);
@@ -263,6 +352,10 @@ static void flush(struct loop_work *work)
         return;
     }
     Q_CHECK(!link->in_message);
+    const size_t size = buf_size(&link->queue);
+    if (size > 0 && duplex_choose(&link->duplex, link->is_control, size, turn_ms(link))) {
+        return_queue(link);
+    }
     if (link->tls != NULL) {
         flush_tls(link);
     } else {
@@ -279,7 +372,7 @@ static void become_connected(struct peer_link *link)
     link->connected_at_ms = clock_monotonic_ms();
     link->failures = 0;
     link->was_turned_down = false;
-    link->input_size = 0;
+    buf_deinit(&link->input);
     link->ignores_input = false;
     link->stats.connects++;
     if (link->short_lives == 0 && !link->is_control) {
@@ -304,11 +397,10 @@ static void take_ciphertext(struct peer_link *link, struct bytes ciphertext)
         become_connected(link);
     }
     for (bool has_more = true; has_more && link->state == LINK_CONNECTED;) {
-        const size_t room = sizeof link->input - link->input_size;
-        const ssize_t size = tls_stream_read(stream, link->input + link->input_size, room);
+        const size_t room = read_size(link);
+        const ssize_t size = tls_stream_read(stream, frame_input_reserve(&link->input, room), room);
         has_more = size == (ssize_t)room;
-        link->input_size += size > 0 ? (size_t)size : 0;
-        take_frames(link);
+        take_input(link, size > 0 ? (size_t)size : 0);
     }
     if (tls_stream_has_ended(stream)) {
         break_off(link, tls_stream_error(stream));
@@ -324,8 +416,7 @@ static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *room)
     } else if (size < 0) {
         break_with_error(link, (int)size);
     } else if (link->tls == NULL) {
-        link->input_size += (size_t)size;
-        take_frames(link);
+        take_input(link, (size_t)size);
     } else if (size > 0) {
         link->has_answered = true;
         take_ciphertext(link, bytes_of(room->base, (size_t)size));
@@ -359,6 +450,17 @@ static void on_dial_failed(void *context, const char *reason, bool is_refused)
     }
 }
 
+/* These fail only on a socket that is dead already; reading it will tell. */
+static void set_socket_options(int fd)
+{
+    const unsigned is_on = 1;
+    const unsigned timeout_ms = UNACKNOWLEDGED_MAX_MS;
+    const unsigned system_default = 0;
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &is_on, sizeof is_on);
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout_ms, sizeof timeout_ms);
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &system_default, sizeof system_default);
+}
+
 static void on_dialled(void *context, int fd)
 {
     struct peer_link *link = context;
@@ -373,10 +475,7 @@ static void on_dialled(void *context, int fd)
         uv_close((uv_handle_t *)&link->socket, socket_closed);
         return;
     }
-    /* These fail only on a socket that is dead already; reading it will tell. */
-    (void)uv_tcp_nodelay(&link->socket, 1);
-    const unsigned timeout_ms = UNACKNOWLEDGED_MAX_MS;
-    (void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout_ms, sizeof timeout_ms);
+    set_socket_options(fd);
     buf_clear(&link->queue);
     const bool is_plain = link->options.tls == NULL || link->tries_plain;
     link->tries_plain = false;
@@ -432,6 +531,8 @@ struct peer_link *peer_link_new(struct loop *loop, const struct peer_link_option
         link->options.queue_size_max = PEER_QUEUE_SIZE_MAX;
     }
     link->backoff_ms = BACKOFF_FIRST_MS;
+    /* The peer may still repeat a number of this link's predecessor. */
+    link->duplex.stamped = (uint16_t)clock_monotonic_us();
     const struct dialer_owner owner = {.context = link,
                                        .connected = on_dialled,
                                        .failed = on_dial_failed,
@@ -486,6 +587,7 @@ void peer_link_redial(struct peer_link *link)
 void peer_link_reset(struct peer_link *link)
 {
     if (link->state == LINK_CONNECTED) {
+        leave_carrier(link, duplex_has_returned_frames(&link->duplex));
         break_off(link, "the peer does not answer over this connection");
     }
 }
@@ -496,7 +598,8 @@ struct buf *peer_link_begin(struct peer_link *link)
     if (link->state != LINK_CONNECTED || link->is_closing) {
         return NULL;
     }
-    if (buf_size(&link->queue) + buf_size(&link->writing) >= link->options.queue_size_max) {
+    if (buf_size(&link->queue) + buf_size(&link->writing) + carrier_queue_size(link) >=
+        link->options.queue_size_max) {
         link->stats.dropped++;
         return NULL;
     }
@@ -514,12 +617,15 @@ void peer_link_end(struct peer_link *link)
     const size_t size = buf_size(&link->queue) - link->message_at;
     const node_id self = link->options.self(link->options.context);
     const bool knows_peer = self != NODE_NONE && link->options.peer < LINK_NONMEMBER_FIRST;
-    const struct frame frame = {
+    struct frame frame = {
         .flags = link->is_control ? FRAME_CONTROL : 0,
         .cluster_id = link->options.cluster_id(link->options.context),
         .from = self,
         .to = knows_peer ? link->options.peer : NODE_NONE,
     };
+    if (knows_peer && size <= FRAME_SIZE_MAX && shares(link)) {
+        duplex_stamp(&link->duplex, &frame);
+    }
     uint8_t *start = link->queue.data + link->queue.start + link->message_at;
     if (frame_seal(start, size, &frame) != Q_OK) {
         log_event(LOG_ERROR, "peer_message_too_big", "peer=%u bytes=%zu", link->options.peer, size);
@@ -529,6 +635,51 @@ void peer_link_end(struct peer_link *link)
     link->stats.messages++;
     link->stats.bytes += size;
     loop_mark(link->loop, LOOP_PEERS, &link->work);
+}
+
+/* Only the node's view of the data connection depends on whether frames were lost. */
+static void lose_carrier(struct peer_link *link, bool closes)
+{
+    const bool loses_data = !link->is_control && duplex_has_returned_frames(&link->duplex);
+    /* The listener does not say why a connection has ended. */
+    const bool has_timed_out =
+        turn_ms(link) >= link->duplex.waits_since_ms + UNACKNOWLEDGED_MAX_MS * 5 / 6;
+    leave_carrier(link, closes);
+    if (loses_data) {
+        link->stats.timeouts += has_timed_out;
+        break_off(link, "the peer's own connection has ended");
+    }
+}
+
+void peer_link_note_frame(struct peer_link *link,
+                          const struct frame *frame,
+                          struct peer_carrier *carrier)
+{
+    if (link->carrier != NULL && link->carrier->serial < carrier->serial) {
+        /* The peer has given that connection up. */
+        lose_carrier(link, duplex_has_returned_frames(&link->duplex));
+    }
+    if (link->state != LINK_CONNECTED || frame->to == NODE_NONE) {
+        return;
+    }
+    if (frame->from < frame->to && link->carrier != carrier) {
+        const bool keeps_tls = link->tls == NULL || connection_is_encrypted(carrier->connection);
+        if (link->carrier != NULL || carrier->link != NULL || !keeps_tls) {
+            return;
+        }
+        link->carrier = carrier;
+        carrier->link = link;
+        set_socket_options(connection_descriptor(carrier->connection));
+    }
+    duplex_note(&link->duplex, frame, turn_ms(link));
+}
+
+void peer_carrier_deinit(struct peer_carrier *carrier)
+{
+    if (carrier->link != NULL) {
+        lose_carrier(carrier->link, false);
+    }
+    buf_deinit(&carrier->out);
 }
 
 bool peer_link_is_connected(const struct peer_link *link)

@@ -2,17 +2,19 @@
  *
  * DESIGN
  *
- * We write only on connections we dialled and read only on connections we accepted (peer_input), so
- * there is never a question of which of two crossing connections is the right one. A link redials
- * for ever, 50 ms to 500 ms apart with some jitter: a healed partition must be noticed well within
- * an election timeout, and seven nodes redialling at that pace cost nothing. A peer that
- * restarts connects to us first, and the owner then cuts the pause short (peer_link_redial).
+ * Each node dials each other one and keeps that connection, so there is never a question of which
+ * of two crossing connections is the right one. A link redials for ever, 50 ms to 500 ms apart with
+ * some jitter: a healed partition must be noticed well within an election timeout, and seven nodes
+ * redialling at that pace cost nothing. A peer that restarts connects to us first, and the owner
+ * then cuts the pause short (peer_link_redial).
  *
  * Messages are sealed in place (wire/frame) into one queue per peer; a turn's messages leave in one
  * write. The queue is bounded: past it, or while there is no connection, a message is lost, which
  * the protocols expect of any network. What was queued when a connection broke is lost as well.
  *
- * The exception are short messages that a peer sends back when it cannot connect to us
+ * While its own connection is up, a link may write on the one that the peer has dialled instead
+ * (wire/duplex.h). If that ends with frames under way, the link breaks as if its own had. A link
+ * reads what the peer returns in that way, or sends back because it cannot connect to this node
  * (peer_input_send_back).
  *
  * With TLS a link counts as connected once the peer has shown a node certificate for its host.
@@ -29,10 +31,12 @@
 #include "base/ids.h"
 #include "base/os/buf.h"
 #include "net/address.h"
+#include "net/frame_input.h"
 #include "net/loop.h"
 #include "net/tls_channel.h"
 #include "wire/frame.h"
 
+struct connection;
 struct peer_link;
 
 /* Unsent bytes for one peer; enough for a full window of appends and a snapshot's chunks. */
@@ -57,17 +61,29 @@ struct peer_link_options {
     void (*changed)(void *context, node_id peer, bool connected);
     /* A dial was refused: nothing listens at the address. May be NULL. */
     void (*refused)(void *context, node_id peer);
-    /* A frame that the peer has sent back, borrowed during the call. May be NULL. */
+    /* A frame that the peer has returned or sent back, borrowed during the call. May be NULL. */
     void (*receive)(void *context, const struct frame *frame);
+    data_arrived_fn data_arrived; /* For returned frames. May be NULL. */
+    /* Whether the cluster's version allows shared connections. NULL = never. */
+    bool (*shares)(void *context);
+};
+
+/* An accepted connection, on which the link to its dialler may return frames. */
+struct peer_carrier {
+    struct connection *connection;
+    struct buf out;         /* Owned. The connection's output. */
+    uint64_t serial;        /* A later connection has a larger one. */
+    struct peer_link *link; /* That may write here; NULL = none. */
 };
 
 struct peer_link_stats {
     uint64_t connects;
     uint64_t messages;
     uint64_t bytes;
-    uint64_t dropped;  /* Messages refused because the queue was full. */
-    uint64_t timeouts; /* Connections that ended because TCP gave up. */
-    uint32_t pause_ms; /* Before the latest redial, without jitter. */
+    uint64_t returned_bytes; /* Of those, the ones written on the peer's connection. */
+    uint64_t dropped;        /* Messages refused because the queue was full. */
+    uint64_t timeouts;       /* Connections that ended because TCP gave up. */
+    uint32_t pause_ms;       /* Before the latest redial, without jitter. */
 };
 
 /* Starts dialling. The caller owns the link: peer_link_close. */
@@ -84,6 +100,13 @@ void peer_link_reset(struct peer_link *link);
 /* Append the message's body to the result, then call peer_link_end. NULL: it cannot be sent. */
 struct buf *peer_link_begin(struct peer_link *link);
 void peer_link_end(struct peer_link *link);
+
+/* A frame of the link's peer and channel has arrived on `carrier`. This may call `changed`. */
+void peer_link_note_frame(struct peer_link *link,
+                          const struct frame *frame,
+                          struct peer_carrier *carrier);
+/* The carrier's connection has ended. This may call `changed`. */
+void peer_carrier_deinit(struct peer_carrier *carrier);
 
 bool peer_link_is_connected(const struct peer_link *link);
 /* The address that it is connected to; false when it is not. */

@@ -84,6 +84,21 @@ static struct server_link *find_link(const struct server *server, node_id id)
     return low < server->link_count && server->links[low].id == id ? &server->links[low] : NULL;
 }
 
+static struct peer_link *link_to_sender(void *context, const struct frame *frame)
+{
+    const struct server_link *link = find_link(context, frame->from);
+    if (link == NULL || frame->cluster_id != cluster_id(context)) {
+        return NULL;
+    }
+    return (frame->flags & FRAME_CONTROL) != 0 ? link->control.link : link->link;
+}
+
+static bool shares(void *context)
+{
+    const struct server *server = context;
+    return node_has_version(server->node->ctx, CLUSTER_VERSION_5);
+}
+
 static void changed(void *context, node_id peer, bool connected)
 {
     struct server *server = context;
@@ -195,6 +210,8 @@ static struct peer_link *dial(struct server *server, const struct node_link *wan
         .changed = changed,
         .refused = refused,
         .receive = receive,
+        .data_arrived = data_arrived,
+        .shares = shares,
     };
     if (!address_parse(wanted->address, &options.address)) {
         /* The node judges addresses before it takes them into its map. */
@@ -311,6 +328,7 @@ int server_open_peers(struct server *server, char *error, size_t error_size)
         .cluster_id = cluster_id,
         .receive = receive,
         .data_arrived = data_arrived,
+        .link_to_sender = link_to_sender,
         .accepted = accepted,
     };
     const int result =
@@ -324,11 +342,12 @@ int server_open_peers(struct server *server, char *error, size_t error_size)
 void server_close_peers(struct server *server)
 {
     endpoint_close(server->endpoint);
-    peer_input_close(server->peer_input);
     for (size_t i = 0; i < server->link_count; i++) {
         control_link_close(&server->links[i].control);
         peer_link_close(server->links[i].link);
     }
+    /* After the links, so that none breaks with its carrier and tells the node. */
+    peer_input_close(server->peer_input);
     heap_free(server->links);
     server->links = NULL;
     server->link_count = 0;

@@ -24,7 +24,7 @@ int frame_seal(uint8_t *memory, size_t size, const struct frame *frame)
     write_u32(&w, FRAME_MAGIC);
     write_u8(&w, FRAME_VERSION);
     write_u8(&w, frame->flags);
-    write_u16(&w, 0);
+    write_u16(&w, frame->number);
     write_u32(&w, (uint32_t)(size - FRAME_HEADER_SIZE));
     write_u32(&w, frame->from);
     write_u32(&w, frame->to);
@@ -54,14 +54,14 @@ static int parse_header(struct bytes in,
         return Q_EAGAIN;
     }
     struct frame frame = {.flags = read_u8(&r)};
-    const uint16_t zero = read_u16(&r);
+    frame.number = read_u16(&r);
     const uint32_t length = read_u32(&r);
     frame.from = read_u32(&r);
     frame.to = read_u32(&r);
     frame.cluster_id = read_u64(&r);
     *out_checksum = read_u64(&r);
     Q_CHECK(!r.failed);
-    if (zero != 0) {
+    if (frame.number != 0 && (frame.flags & FRAME_SHARES) == 0) {
         return Q_EPROTO;
     }
     if (length > FRAME_BODY_MAX) {

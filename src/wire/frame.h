@@ -9,7 +9,7 @@
  * replicated faithfully for ever.
  *
  *    0        4    5    6      8        12       16       20          28          36
- *    | magic  | ver|flag| zero | length | from   | to     | cluster   | checksum  | body ...
+ *    | magic  | ver|flag|number| length | from   | to     | cluster   | checksum  | body ...
  *      u32      u8   u8   u16    u32      u32      u32      u64         u64
  *
  * All integers are little endian. docs/formats/frame.md is the full description.
@@ -36,9 +36,12 @@
 #define FRAME_CONTROL 0x01U
 /* A flag: the frame asks who listens at the peer port, or answers that on the same connection. */
 #define FRAME_IDENTIFY 0x02U
+/* A flag: the sender shares connections, and `number` may be set (wire/duplex.h). */
+#define FRAME_SHARES 0x04U
 
 struct frame {
-    uint8_t flags; /* For the transport. */
+    uint8_t flags; /* These two are for the transport. */
+    uint16_t number;
     uint64_t cluster_id;
     node_id from;
     node_id to;

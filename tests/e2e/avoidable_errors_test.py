@@ -68,7 +68,7 @@ def reset_connection():
     with Proxied(3, PATIENT) as cluster:
         cluster.start_led_by_1()
         equal(resp(cluster.resp(2), "SET", "read", "value"), "OK")
-        cluster.proxies[2].stick(1)
+        cluster.proxies[2].stick(1, returns=True)
         request_id = f"{int(time.time() * 1000)}-once"
         clients = [sent(cluster, 2, "GET", "read"),
                    sent(cluster, 2, "Q.WITH", "REQID", request_id, "INCR", "with id"),

@@ -14,6 +14,7 @@ class Passage:
         self.sockets = (near, far)
         self.sender = None  # The node that has dialled it, once its frames name it.
         self.is_stuck = False
+        self.returns = False  # Though stuck, it passes frames to the node that has dialled it.
 
     def close(self):
         for one in self.sockets:
@@ -56,16 +57,19 @@ class Proxy:
                 frame = header + frames.read(size)
                 if source is passage.sockets[0]:
                     passage.sender = sender
-                if not passage.is_stuck and passage.sender not in self.cut:
+                is_returned = passage.returns and source is passage.sockets[1]
+                if (not passage.is_stuck or is_returned) and passage.sender not in self.cut:
                     sink.sendall(frame)
         # Also after a reset, which is what a killed node sends if it had unread input.
         if not passage.is_stuck:
             with contextlib.suppress(OSError):
                 sink.shutdown(socket.SHUT_WR)
 
-    def stick(self, sender=None):
-        """The open connections, of that node or of all, go on reading and pass nothing on."""
+    def stick(self, sender=None, returns=False):
+        """The open connections, of that node or of all, go on reading and pass nothing on. With
+        `returns`, only the frames of the node that has dialled are lost."""
         for passage in self.passages:
+            passage.returns = returns
             passage.is_stuck = passage.is_stuck or sender in (None, passage.sender)
 
     def reset_stuck(self):

@@ -101,6 +101,21 @@ TEST(errors_are_told_apart)
     EXPECT(frame_parse(bytes_of(memory, size), &frame, &consumed) == Q_ECORRUPT);
 }
 
+TEST(a_number_needs_its_flag)
+{
+    uint8_t memory[FRAME_HEADER_SIZE];
+    struct frame numbered = {.flags = FRAME_SHARES, .number = 0x0102, .from = 2, .to = 1};
+    struct frame frame;
+    size_t consumed = 0;
+    REQUIRE(frame_seal(memory, sizeof memory, &numbered) == Q_OK);
+    EXPECT(memory[5] == 4 && memory[6] == 2 && memory[7] == 1);
+    EXPECT(frame_parse(bytes_of(memory, sizeof memory), &frame, &consumed) == Q_OK);
+    EXPECT(frame.number == 0x0102);
+    numbered.flags = FRAME_CONTROL;
+    REQUIRE(frame_seal(memory, sizeof memory, &numbered) == Q_OK);
+    EXPECT(frame_parse(bytes_of(memory, sizeof memory), &frame, &consumed) == Q_EPROTO);
+}
+
 static void put_length(uint8_t *memory, size_t length)
 {
     for (size_t i = 0; i < 4; i++) {
@@ -154,6 +169,7 @@ TEST(a_sender_without_a_number_may_ask_whomever_it_reaches)
 
 TEST_MAIN(CASE(a_sealed_frame_parses_to_what_was_sealed),
           CASE(the_layout_is_the_documented_one),
+          CASE(a_number_needs_its_flag),
           CASE(an_empty_body_is_a_frame),
           CASE(every_proper_prefix_needs_more),
           CASE(every_flipped_bit_is_noticed),

@@ -1,0 +1,66 @@
+#include "wire/duplex.h"
+
+#include "base/check.h"
+
+static bool all_have_arrived(const struct duplex *duplex)
+{
+    return duplex->written != 0 && duplex->acknowledged == duplex->written;
+}
+
+void duplex_stamp(struct duplex *duplex, struct frame *frame)
+{
+    Q_CHECK(frame->from != NODE_NONE && frame->to != NODE_NONE);
+    uint16_t number = duplex->received;
+    if (frame->from > frame->to) {
+        duplex->stamped = (uint16_t)(duplex->stamped % UINT16_MAX + 1);
+        number = duplex->stamped;
+    }
+    frame->flags |= FRAME_SHARES;
+    frame->number = duplex->peer_shares ? number : 0;
+}
+
+void duplex_note(struct duplex *duplex, const struct frame *frame, uint64_t now_ms)
+{
+    if ((frame->flags & FRAME_SHARES) == 0) {
+        return;
+    }
+    duplex->peer_shares = true;
+    if (frame->from > frame->to) {
+        duplex->received = frame->number;
+        return;
+    }
+    duplex->answer_by_ms = now_ms + DUPLEX_ANSWER_MS;
+    if (frame->number != duplex->acknowledged) {
+        duplex->acknowledged = frame->number;
+        duplex->waits_since_ms = now_ms;
+    }
+}
+
+bool duplex_choose(struct duplex *duplex, bool is_control, size_t size, uint64_t now_ms)
+{
+    if (all_have_arrived(duplex)) {
+        duplex->is_returning = now_ms < duplex->answer_by_ms && now_ms < duplex->prove_at_ms &&
+                               now_ms >= duplex->avoid_until_ms && size <= DUPLEX_SIZE_MAX;
+        duplex->waits_since_ms = now_ms;
+    } else if (is_control && duplex->is_returning &&
+               now_ms >= duplex->waits_since_ms + DUPLEX_CONTROL_WAIT_MS) {
+        duplex->is_returning = false;
+        duplex->avoid_until_ms = now_ms + DUPLEX_AVOID_MS;
+    }
+    duplex->written = duplex->stamped;
+    if (!duplex->is_returning) {
+        duplex->prove_at_ms = now_ms + DUPLEX_PROOF_MS;
+    }
+    return duplex->is_returning;
+}
+
+bool duplex_has_returned_frames(const struct duplex *duplex)
+{
+    return duplex->is_returning && !all_have_arrived(duplex);
+}
+
+void duplex_reset(struct duplex *duplex)
+{
+    /* Numbers go on, so that a late acknowledgement matches no new frame. */
+    *duplex = (struct duplex){.stamped = duplex->stamped};
+}
