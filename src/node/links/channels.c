@@ -5,8 +5,7 @@
 #include "node/links/private.h"
 
 #define CHECK_EVERY_MS 1000
-/* Each of the peer's periodic queries causes a keepalive, so a working channel is never so silent.
- */
+/* Each periodic check causes a keepalive, so a working channel is never so silent. */
 #define SILENT_MS         (2 * (uint64_t)CHECK_EVERY_MS)
 #define FAILED_CHECKS_MAX 4
 
@@ -85,6 +84,22 @@ void link_channels_receive(struct links *links, node_id from, struct reader *r)
     }
 }
 
+/* Answers the peer's periodic questions in advance: its query, and its request for a sign of life.
+ * A receipt also tells the peer that its control channel works, so one is sent only if the peer's
+ * own has arrived since the last check. */
+static void answer_unasked(struct links *links, const struct peer *peer)
+{
+    if (peer->channels.failed_checks == 1) {
+        send(links, peer->id, KIND_RECEIPT, links->ctx->now_ms - peer->channels.data_heard_at_ms);
+    }
+    send(links, peer->id, KIND_KEEPALIVE, 0);
+    /* Nobody may hear of this node's start before it takes part (docs/decisions/0013). */
+    if (links->events.takes_part(links->events.owner) &&
+        links_send_begin(links, peer->id, PEER_ALIVE) != NULL) {
+        links_send_end(links, peer->id);
+    }
+}
+
 bool link_channels_check_stuck(struct links *links, struct peer *peer)
 {
     struct peer_channels *channels = &peer->channels;
@@ -95,7 +110,13 @@ bool link_channels_check_stuck(struct links *links, struct peer *peer)
     } else if (now_ms >= channels->check_at_ms) {
         channels->check_at_ms = now_ms + CHECK_EVERY_MS;
         channels->failed_checks += channels->failed_checks < FAILED_CHECKS_MAX;
-        link_channels_query(links, peer->id);
+        const bool is_unasked = node_has_version(links->ctx, CLUSTER_VERSION_5);
+        if (is_unasked) {
+            answer_unasked(links, peer);
+        }
+        if (!is_unasked || channels->failed_checks > 1) {
+            link_channels_query(links, peer->id);
+        }
     }
     return channels->failed_checks == FAILED_CHECKS_MAX;
 }
