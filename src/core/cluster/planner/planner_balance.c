@@ -1,5 +1,6 @@
 /* What the planner does with time left: equal loads, and equally many leaders. */
 #include "base/check.h"
+#include "core/cluster/planner/affinity.h"
 #include "core/cluster/planner/planner_private.h"
 #include "core/cluster/processes.h"
 
@@ -186,31 +187,38 @@ static bool brings_nearer(const struct planner *planner, size_t from, size_t to)
            evens_cells(planner, from, to);
 }
 
-/* The emptiest node that may take a shard's replica from `from`; SPREAD_NOBODY when none may. */
-static size_t receiver_of(const struct planner *planner,
-                          const struct cluster_members *others,
-                          size_t from,
-                          size_t zone_max)
-{
-    size_t best = SPREAD_NOBODY;
-    for (size_t i = 0; i < planner->map->node_count; i++) {
-        const struct spread_node *node = &planner->spread.nodes[i];
-        if (node->may_take && brings_nearer(planner, from, i) && !planner_is_busy(planner, i) &&
-            (best == SPREAD_NOBODY || node->load < planner->spread.nodes[best].load) &&
-            !cluster_members_have_process(planner->map, others, planner->map->nodes[i].id) &&
-            spread_in_zone(&planner->spread, others, node->zone) < zone_max) {
-            best = i;
-        }
-    }
-    return best;
-}
-
-/* A replica to move, from a node to a node. */
+/* A replica to move to a node, and what speaks for that, the weightiest first. */
 struct move {
     const struct cluster_shard *shard; /* NULL = none found. */
+    struct affinity_replica replica;
     size_t to;
-    bool leads; /* The node it comes from is the preferred leader: better another one. */
+    bool is_lacking; /* `to` is below its share, so it will not have to pass a replica on. */
+    int32_t gain;
+    int32_t excess;
+    uint32_t load; /* Of `to`. */
+    bool leads;    /* The node it comes from is the preferred leader: better another one. */
 };
+
+static bool is_better_move(const struct move *a, const struct move *b)
+{
+    if (b->shard == NULL) {
+        return true;
+    }
+    if (a->is_lacking != b->is_lacking) {
+        return a->is_lacking;
+    }
+    /* Before the gain, or a keyspace could stay on the nodes that it began with. */
+    if ((a->excess > 0) != (b->excess > 0)) {
+        return a->excess > 0;
+    }
+    if (a->gain != b->gain) {
+        return a->gain > b->gain;
+    }
+    if (a->excess != b->excess) {
+        return a->excess > b->excess;
+    }
+    return a->load != b->load ? a->load < b->load : b->leads && !a->leads;
+}
 
 /* The shard's members but for that node. */
 static struct cluster_members without(const struct cluster_members *members, node_id node)
@@ -224,30 +232,49 @@ static struct cluster_members without(const struct cluster_members *members, nod
     return others;
 }
 
-static struct move find_move(const struct planner *planner, size_t from)
+/* Replaces `best` if a node that may take the shard's replica from `from` makes a better move. */
+static void try_receivers(const struct planner *planner,
+                          const struct affinity *affinity,
+                          const struct cluster_shard *shard,
+                          size_t from,
+                          struct move *best)
+{
+    const node_id donor = planner->map->nodes[from].id;
+    const struct cluster_members others = without(&shard->replicas, donor);
+    const size_t zone_max = planner->zone_max[shard->replicas.count];
+    struct move move = {.shard = shard,
+                        .replica = affinity_replica_of(&planner->spread, shard, from),
+                        .leads = shard->replicas.nodes[0] == donor};
+    for (size_t i = 0; i < planner->map->node_count; i++) {
+        const struct spread_node *node = &planner->spread.nodes[i];
+        if (!node->may_take || !brings_nearer(planner, from, i) || planner_is_busy(planner, i)) {
+            continue;
+        }
+        move.to = i;
+        move.is_lacking = node->load < planner->shares[i].least;
+        move.gain = affinity_gain(affinity, &move.replica, i);
+        move.excess = affinity_excess(affinity, &move.replica, i);
+        move.load = node->load;
+        if (is_better_move(&move, best) &&
+            !cluster_members_have_process(planner->map, &others, planner->map->nodes[i].id) &&
+            spread_in_zone(&planner->spread, &others, node->zone) < zone_max) {
+            *best = move;
+        }
+    }
+}
+
+static struct move find_move(const struct planner *planner,
+                             const struct affinity *affinity,
+                             size_t from)
 {
     const struct cluster_map *map = planner->map;
-    const node_id donor = map->nodes[from].id;
     struct move best = {0};
     for (size_t i = 0; i < map->shard_count; i++) {
         const struct cluster_shard *shard = &map->shards[i];
-        if (!planner->is_settled[i] || !cluster_members_have(&shard->replicas, donor) ||
-            !planner_may_place(planner, shard) || planner_is_ranked(planner, shard) ||
-            planner_is_stalled(planner, shard)) {
-            continue;
-        }
-        const struct cluster_members others = without(&shard->replicas, donor);
-        const size_t zone_max = planner->zone_max[shard->replicas.count];
-        const struct move move = {.shard = shard,
-                                  .to = receiver_of(planner, &others, from, zone_max),
-                                  .leads = shard->replicas.nodes[0] == donor};
-        if (move.to == SPREAD_NOBODY) {
-            continue;
-        }
-        const uint32_t load = planner->spread.nodes[move.to].load;
-        if (best.shard == NULL || load < planner->spread.nodes[best.to].load ||
-            (load == planner->spread.nodes[best.to].load && best.leads && !move.leads)) {
-            best = move;
+        if (planner->is_settled[i] && cluster_members_have(&shard->replicas, map->nodes[from].id) &&
+            planner_may_place(planner, shard) && !planner_is_ranked(planner, shard) &&
+            !planner_is_stalled(planner, shard)) {
+            try_receivers(planner, affinity, shard, from, &best);
         }
     }
     return best;
@@ -272,11 +299,17 @@ void planner_balance(struct planner *planner)
 {
     bool is_tried[CLUSTER_NODES_MAX] = {false};
     size_t from = fullest(planner, is_tried);
+    if (from == SPREAD_NOBODY) {
+        return;
+    }
+    struct affinity affinity;
+    affinity_init(&affinity, &planner->spread);
     while (from != SPREAD_NOBODY && !planner_is_full(planner)) {
-        const struct move move = find_move(planner, from);
+        const struct move move = find_move(planner, &affinity, from);
         is_tried[from] = move.shard == NULL;
         if (move.shard != NULL) {
             struct cluster_members members = move.shard->replicas;
+            affinity_move(&affinity, &move.replica, move.to);
             spread_remove(&planner->spread, &members, from);
             spread_add(&planner->spread, &members, move.to);
             if (move.leads) {
