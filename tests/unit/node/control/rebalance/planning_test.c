@@ -9,12 +9,17 @@
 
 static struct world world;
 
-static void open_world(size_t nodes, uint32_t shards, uint32_t replication)
+static void prepare_world(size_t nodes, uint32_t shards, uint32_t replication)
 {
     world_prepare(&world, nodes);
     world.options.shard_count = shards;
     world.options.replication = replication;
     world.options.dead_after_ms = DEAD_MS;
+}
+
+static void open_world(size_t nodes, uint32_t shards, uint32_t replication)
+{
+    prepare_world(nodes, shards, replication);
     root_open(&world);
 }
 
@@ -59,7 +64,9 @@ static struct node_move_status status_at(node_id id)
 
 TEST(a_drained_node_is_emptied_and_gets_its_share_again)
 {
-    open_world(4, 8, 2);
+    prepare_world(4, 8, 2);
+    world.options.watch_ms = DEAD_MS / 2; /* As servers do, nodes without a common shard ask. */
+    root_open(&world);
     EXPECT(load_of(4) == 4); /* 16 replicas on four nodes; the map's voters are 1 to 3. */
     EXPECT(status_at(1).misplaced == 0 && status_at(1).moving == 0 && status_at(1).planned == 0);
     set_state(4, CLUSTER_NODE_DRAINING);
