@@ -226,7 +226,9 @@ TEST(connections_that_end_within_a_frame_are_made_again)
         run_for(world, SECOND);
     }
     EXPECT(world->network.spoilt > 10);
-    EXPECT(count_epochs(world) == before + world->network.spoilt);
+    /* A connection that has returned frames takes their sender's link with it (wire/duplex.h). */
+    const uint64_t broken = count_epochs(world) - before;
+    EXPECT(broken >= world->network.spoilt && broken <= 2 * world->network.spoilt);
     run_for(world, SECOND);
     EXPECT(count_links(world).down == 0 && leader_of(world) != NODE_NONE);
     world_free(world);
