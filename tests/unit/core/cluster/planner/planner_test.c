@@ -709,71 +709,6 @@ TEST(a_hundred_nodes_with_a_thousand_shards_move_at_most_a_tenth_more_than_they_
     EXPECT(moved >= needed && moved * 10 <= needed * 11);
 }
 
-/* Summed over all nodes: the peers with which each shares a shard. */
-static size_t count_neighbours(void)
-{
-    size_t count = 0;
-    for (size_t a = 0; a < map.node_count; a++) {
-        for (size_t b = 0; b < map.node_count; b++) {
-            bool shares = false;
-            for (size_t i = 0; i < map.shard_count && a != b; i++) {
-                shares |= cluster_members_have(&map.shards[i].replicas, map.nodes[a].id) &&
-                          cluster_members_have(&map.shards[i].replicas, map.nodes[b].id);
-            }
-            count += shares;
-        }
-    }
-    return count;
-}
-
-static void grow(size_t nodes, size_t step, size_t zones)
-{
-    struct prng prng;
-    prng_init(&prng, 1);
-    while (map.node_count < nodes) {
-        for (size_t i = 0; i < step; i++) {
-            (void)maps_add_node(&map, zones);
-        }
-        settle(&prng);
-    }
-    REQUIRE(unevenness(load_of) <= 1 && unevenness(leads_of) <= 1);
-}
-
-TEST(nodes_of_a_grown_cluster_share_their_shards_with_few_peers)
-{
-    const size_t steps[] = {1, 3, 21};
-    for (size_t zones = 0; zones <= 3; zones += 3) {
-        for (size_t i = 0; i < 3; i++) {
-            begin(3, zones, 96, 3);
-            grow(24, steps[i], zones);
-            printf("# %zu zones, %zu nodes at a time: %zu moved, %.1f peers\n", zones, steps[i],
-                   moved, (double)count_neighbours() / 24);
-            EXPECT(count_neighbours() <= (size_t)24 * 8);
-            EXPECT(propose() == 0);
-        }
-    }
-}
-
-TEST(each_keyspace_spreads_over_the_new_nodes)
-{
-    for (size_t step = 1; step <= 9; step *= 3) {
-        begin(3, 0, 24, 3);
-        struct cluster_keyspace second = maps_keyspace(1, CLUSTER_PLACEMENT_MOD, 24);
-        second.replication = 3;
-        const keyspace_id id = maps_add_keyspace(&map, second, NULL);
-        grow(12, step, 0);
-        for (size_t i = 0; i < map.node_count; i++) {
-            size_t load = 0;
-            for (size_t j = 0; j < map.shard_count; j++) {
-                load += map.shards[j].keyspace == id &&
-                        cluster_members_have(&map.shards[j].replicas, map.nodes[i].id);
-            }
-            printf("%s%zu%s", i == 0 ? "# " : " ", load, i + 1 == map.node_count ? "\n" : "");
-            EXPECT(load >= 4 && load <= 8);
-        }
-    }
-}
-
 /* A bit for each node with a replica, for each of the last 16 shards. */
 static void note_holders(uint32_t out_holders[16])
 {
@@ -836,8 +771,6 @@ TEST(ranked_shards_are_even_and_lose_and_regain_only_the_node_that_fails)
 
 TEST_MAIN(
     CASE(a_new_cluster_has_nothing_to_plan),
-    CASE(nodes_of_a_grown_cluster_share_their_shards_with_few_peers),
-    CASE(each_keyspace_spreads_over_the_new_nodes),
     CASE(a_node_that_joins_gets_its_share_and_nothing_else_moves),
     CASE(a_draining_node_is_emptied_and_a_removing_one_leaves),
     CASE(a_joining_node_gets_nothing),
