@@ -28,6 +28,8 @@
 #define SHORT_LIFE_MS 1000
 /* A queue that grew past this is given back when empty. */
 #define KEEP_SIZE ((size_t)16 * 1024 * 1024)
+/* A larger queue is moved to the peer's connection, so that it is not in memory twice. */
+#define COPY_SIZE_MAX ((size_t)512 * 1024)
 /* Of the queue, what is encrypted for one write. With TLS headers it fits a 256 KiB buffer. */
 #define SEAL_SIZE ((size_t)240 * 1024)
 /* Of one read: while the peer may return frames, and otherwise. */
@@ -340,8 +342,14 @@ static void return_queue(struct peer_link *link)
     struct peer_carrier *carrier = link->carrier;
     Q_CHECK(carrier != NULL);
     link->stats.returned_bytes += buf_size(&link->queue);
-    buf_append(&carrier->out, buf_bytes(&link->queue));
-    buf_clear(&link->queue);
+    if (buf_size(&carrier->out) == 0 && buf_size(&link->queue) > COPY_SIZE_MAX) {
+        buf_deinit(&carrier->out);
+        carrier->out = link->queue;
+        link->queue = (struct buf){0};
+    } else {
+        buf_append(&carrier->out, buf_bytes(&link->queue));
+        buf_clear(&link->queue);
+    }
     connection_write_now(carrier->connection);
 }
 
@@ -655,6 +663,10 @@ void peer_link_note_frame(struct peer_link *link,
                           const struct frame *frame,
                           struct peer_carrier *carrier)
 {
+    /* A connection serves one link. Breaking another could close it while its input is read. */
+    if (carrier->link != NULL && carrier->link != link) {
+        return;
+    }
     if (link->carrier != NULL && link->carrier->serial < carrier->serial) {
         /* The peer has given that connection up. */
         lose_carrier(link, duplex_has_returned_frames(&link->duplex));
@@ -664,7 +676,7 @@ void peer_link_note_frame(struct peer_link *link,
     }
     if (frame->from < frame->to && link->carrier != carrier) {
         const bool keeps_tls = link->tls == NULL || connection_is_encrypted(carrier->connection);
-        if (link->carrier != NULL || carrier->link != NULL || !keeps_tls) {
+        if (link->carrier != NULL || !keeps_tls) {
             return;
         }
         link->carrier = carrier;

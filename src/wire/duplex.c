@@ -12,8 +12,11 @@ void duplex_stamp(struct duplex *duplex, struct frame *frame)
     Q_CHECK(frame->from != NODE_NONE && frame->to != NODE_NONE);
     uint16_t number = duplex->received;
     if (frame->from > frame->to) {
-        duplex->stamped = (uint16_t)(duplex->stamped % UINT16_MAX + 1);
-        number = duplex->stamped;
+        const uint16_t next = (uint16_t)(duplex->stamped % UINT16_MAX + 1);
+        /* A number that is still in use would make an old acknowledgement look like a new one. */
+        duplex->is_unnumbered = next == duplex->acknowledged;
+        duplex->stamped = duplex->is_unnumbered ? duplex->stamped : next;
+        number = duplex->is_unnumbered ? 0 : next;
     }
     frame->flags |= FRAME_SHARES;
     frame->number = duplex->peer_shares ? number : 0;
@@ -26,7 +29,7 @@ void duplex_note(struct duplex *duplex, const struct frame *frame, uint64_t now_
     }
     duplex->peer_shares = true;
     if (frame->from > frame->to) {
-        duplex->received = frame->number;
+        duplex->received = frame->number != 0 ? frame->number : duplex->received;
         return;
     }
     duplex->answer_by_ms = now_ms + DUPLEX_ANSWER_MS;
@@ -47,7 +50,7 @@ bool duplex_choose(struct duplex *duplex, bool is_control, size_t size, uint64_t
         duplex->is_returning = false;
         duplex->avoid_until_ms = now_ms + DUPLEX_AVOID_MS;
     }
-    duplex->written = duplex->stamped;
+    duplex->written = duplex->is_unnumbered ? 0 : duplex->stamped;
     if (!duplex->is_returning) {
         duplex->prove_at_ms = now_ms + DUPLEX_PROOF_MS;
     }

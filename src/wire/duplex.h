@@ -30,12 +30,13 @@
 /* All zero at first. Frame numbers wrap around, and skip 0, which means none. */
 struct duplex {
     bool peer_shares;  /* Its frames have FRAME_SHARES, so it can read numbers. */
-    uint16_t received; /* At the lower id: the peer's last frame. */
+    uint16_t received; /* At the lower id: the peer's last numbered frame. */
 
     /* At the higher id. */
     uint16_t stamped;
     uint16_t written;
     uint16_t acknowledged;
+    bool is_unnumbered;    /* The last frame got no number, because all were unacknowledged. */
     bool is_returning;     /* The last write went to the peer's connection. */
     uint64_t answer_by_ms; /* These two bound the time in which returning may begin or go on. */
     uint64_t prove_at_ms;

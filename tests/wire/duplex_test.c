@@ -104,6 +104,23 @@ TEST(only_control_frames_leave_a_connection_that_has_not_delivered)
     }
 }
 
+TEST(frames_keep_their_connection_however_many_are_unacknowledged)
+{
+    struct pair pair = talking(false);
+    low_sends(&pair);
+    struct frame last_numbered = {0};
+    for (int i = 0; i < 2 * UINT16_MAX + 2; i++) {
+        const struct frame frame = stamp(&pair.high, 2);
+        last_numbered = frame.number != 0 ? frame : last_numbered;
+        REQUIRE(duplex_choose(&pair.high, false, SMALL, pair.now_ms++));
+    }
+    duplex_note(&pair.low, &last_numbered, pair.now_ms);
+    duplex_note(&pair.low, &(struct frame){.flags = FRAME_SHARES, .from = 2, .to = 1}, pair.now_ms);
+    EXPECT(answers(&pair) && duplex_has_returned_frames(&pair.high));
+    low_sends(&pair);
+    EXPECT(!duplex_has_returned_frames(&pair.high));
+}
+
 /* One direction of a connection. */
 struct lane {
     struct frame frames[LANE_COUNT];
@@ -153,4 +170,5 @@ TEST_MAIN(CASE(a_peer_gets_numbers_only_while_it_shows_that_it_reads_them),
           CASE(late_and_large_writes_take_the_own_connection),
           CASE(a_fault_of_the_own_connection_is_not_hidden),
           CASE(only_control_frames_leave_a_connection_that_has_not_delivered),
+          CASE(frames_keep_their_connection_however_many_are_unacknowledged),
           CASE(data_frames_arrive_in_order_whatever_the_delays_and_past_the_last_number))
