@@ -33,6 +33,8 @@
 #define FREED_MIN      MIB
 #define FREED_PART     16 /* Of the data, on a busy node. */
 #define FLUSH_EVERY_MS 1000
+/* When space has been short for so long, the estimates of garbage may have missed some. */
+#define THOROUGH_AFTER_MS 5000
 
 /* What a compaction may write before it frees its input. */
 static uint64_t compaction_need(const struct server *server, uint64_t data)
@@ -142,7 +144,8 @@ bool storage_watch_is_tight(const struct server *server)
 
 void storage_watch_start(struct server *server)
 {
-    server->storage = (struct storage_watch){0};
+    server->storage =
+        (struct storage_watch){.thorough_at_ms = clock_monotonic_ms() + THOROUGH_AFTER_MS};
     const struct disk_probe probe = {.context = server,
                                      .measure = measure,
                                      .size_of = size_of,
@@ -153,6 +156,21 @@ void storage_watch_start(struct server *server)
     node_watch_disk(server->node->groups, &probe);
 }
 
+/* Whether to flush although the table knows of no garbage. The wait doubles until a compaction has
+ * merged the small files that this creates. */
+static bool is_forced_flush_due(struct storage_watch *watch, bool is_short, uint64_t now_ms)
+{
+    const bool restarts = !is_short || watch->rocks.reclaims != watch->reclaims;
+    if (!restarts && now_ms < watch->forced_flush_at_ms) {
+        return false;
+    }
+    watch->reclaims = watch->rocks.reclaims;
+    watch->forced_flush_wait_ms =
+        restarts ? THOROUGH_AFTER_MS : max_u64(THOROUGH_AFTER_MS, 2 * watch->forced_flush_wait_ms);
+    watch->forced_flush_at_ms = now_ms + watch->forced_flush_wait_ms;
+    return !restarts;
+}
+
 void storage_watch_reclaim(struct server *server)
 {
     struct storage_watch *watch = &server->storage;
@@ -160,8 +178,10 @@ void storage_watch_reclaim(struct server *server)
     const bool needs_space = status.level != DISK_OK || status.is_over_quota || status.is_blocked;
     const bool is_tight = (status.usage.free + status.retained_bytes) / 2 < status.usage.reserve;
     /* A peer that is short of space judges by this node's sizes whether the live data would fit. */
-    const bool stays_small =
-        needs_space || is_tight || disk_space_has_short_peer(server->node->groups);
+    const bool has_short_peer = disk_space_has_short_peer(server->node->groups);
+    const bool stays_small = needs_space || is_tight || has_short_peer;
+    const bool is_short =
+        status.level != DISK_OK || status.is_blocked || (has_short_peer && status.is_idle);
     const bool is_eager = needs_space || status.is_idle;
     table_poll(server->table);
     const char *filter_error = rocks_take_filter_error(server->rocks);
@@ -173,8 +193,13 @@ void storage_watch_reclaim(struct server *server)
     const uint64_t freed_min = needs_space ? 1
                                : is_eager  ? FREED_MIN
                                            : max_u64(FREED_MIN, watch->rocks.size / FREED_PART);
-    if ((is_eager || stays_small) && table.freed >= freed_min &&
-        status.usage.free > status.usage.compacting && now_ms >= watch->flush_at_ms) {
+    if (!is_short) {
+        watch->thorough_at_ms = now_ms + THOROUGH_AFTER_MS;
+    }
+    const bool frees =
+        (is_eager || stays_small) && table.freed >= freed_min && now_ms >= watch->flush_at_ms;
+    if (status.usage.free > status.usage.compacting &&
+        (frees || is_forced_flush_due(watch, is_short && table.unflushed > 0, now_ms))) {
         watch->flush_at_ms = now_ms + FLUSH_EVERY_MS;
         (void)server->table->ops->flush(server->table, false); /* The next write fails, too. */
     }
@@ -186,6 +211,7 @@ void storage_watch_reclaim(struct server *server)
                                              .needs_space = needs_space || is_tight,
                                              .is_batching = is_batching,
                                              .stays_small = stays_small,
+                                             .is_thorough = now_ms >= watch->thorough_at_ms,
                                              .free = status.usage.free,
                                              .need = compaction_need(server, watch->rocks.size)});
     }

@@ -15,11 +15,16 @@ struct storage_watch {
     uint64_t compacted_at_us; /* The last look that found a compaction. */
     uint64_t looked_at_free;
     uint64_t looked_at_flushes;
-    bool is_behind;       /* rocks_is_behind, as of the last time that a reshard asked. */
-    bool knows_backlog;   /* That was after the last look. */
-    uint64_t total;       /* Bytes of the file system ... */
-    uint64_t free;        /* ... and what is free there. */
-    uint64_t flush_at_ms; /* No flush for the sake of garbage before. */
+    bool is_behind;          /* rocks_is_behind, as of the last time that a reshard asked. */
+    bool knows_backlog;      /* That was after the last look. */
+    uint64_t total;          /* Bytes of the file system ... */
+    uint64_t free;           /* ... and what is free there. */
+    uint64_t flush_at_ms;    /* No flush for the sake of garbage before. */
+    uint64_t thorough_at_ms; /* If space stays short, estimates are not trusted from then on. */
+    /* A flush that no estimate calls for: when the next is due, and the wait before it. */
+    uint64_t forced_flush_at_ms;
+    uint64_t forced_flush_wait_ms;
+    uint64_t reclaims; /* rocks.reclaims when that wait was last reset. */
 };
 
 /* Before the engine is opened: whether some compaction might not fit. */

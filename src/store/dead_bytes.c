@@ -2,6 +2,7 @@
 
 #include "base/cursor.h"
 #include "base/hash.h"
+#include "base/min_max.h"
 #include "base/os/heap.h"
 
 #include <stdio.h>
@@ -50,13 +51,15 @@ void dead_bytes_add(struct dead_bytes *garbage, struct dead_range range)
     garbage->count = garbage->count + 1 - (to - from);
 }
 
-void dead_bytes_remove(struct dead_bytes *garbage, struct dead_range range)
+uint64_t dead_bytes_remove(struct dead_bytes *garbage, struct dead_range range)
 {
+    uint64_t before = 0;
     size_t kept = 0;
     for (size_t i = 0; i < garbage->count; i++) {
         struct dead_range old = garbage->ranges[i];
         if (old.first <= range.last && old.last >= range.first) {
-            const uint64_t taken = old.size < range.size ? old.size : range.size;
+            const uint64_t taken = min_u64(old.size, range.size);
+            before += old.size;
             old.size -= taken;
             range.size -= taken;
         }
@@ -65,6 +68,7 @@ void dead_bytes_remove(struct dead_bytes *garbage, struct dead_range range)
         }
     }
     garbage->count = kept;
+    return before;
 }
 
 uint64_t dead_bytes_size(const struct dead_bytes *garbage)
@@ -72,16 +76,6 @@ uint64_t dead_bytes_size(const struct dead_bytes *garbage)
     uint64_t size = 0;
     for (size_t i = 0; i < garbage->count; i++) {
         size += garbage->ranges[i].size;
-    }
-    return size;
-}
-
-uint64_t dead_bytes_size_in(const struct dead_bytes *garbage, struct dead_range range)
-{
-    uint64_t size = 0;
-    for (size_t i = 0; i < garbage->count; i++) {
-        const struct dead_range *old = &garbage->ranges[i];
-        size += old->first <= range.last && old->last >= range.first ? old->size : 0;
     }
     return size;
 }

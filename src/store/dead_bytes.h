@@ -33,11 +33,9 @@ struct dead_bounds dead_bytes_bounds_of(const struct dead_range *range);
 
 /* Ranges that overlap become one. */
 void dead_bytes_add(struct dead_bytes *garbage, struct dead_range range);
-/* Takes up to range.size from what lies within the range. */
-void dead_bytes_remove(struct dead_bytes *garbage, struct dead_range range);
+/* Takes up to range.size from the ranges that overlap `range`. Returns their size before that. */
+uint64_t dead_bytes_remove(struct dead_bytes *garbage, struct dead_range range);
 uint64_t dead_bytes_size(const struct dead_bytes *garbage);
-/* Of the ranges that overlap `range`. */
-uint64_t dead_bytes_size_in(const struct dead_bytes *garbage, struct dead_range range);
 void dead_bytes_deinit(struct dead_bytes *garbage);
 
 /* The estimate outlives the process in a file that is not synced. One that is missing or damaged

@@ -13,8 +13,9 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#define SPACE_POLL_US 50000
-#define SPACE_POLLS   12000
+#define SPACE_POLL_US      50000
+#define SPACE_POLLS        12000
+#define POLLS_PER_DELETION 10
 /* For what the node writes during a compaction. */
 #define SPACE_MARGIN ((uint64_t)32 * 1024 * 1024)
 
@@ -156,6 +157,37 @@ struct rocks_files rocks_files_in(const char *directory)
     return files;
 }
 
+/* RocksDB 7 takes a flag that would override other callers' requests, and RocksDB 9 does not. */
+static void enable_file_deletions(rocksdb_t *db, char **error)
+{
+    typedef void (*with_flag_fn)(rocksdb_t *, unsigned char, char **);
+    typedef void (*plain_fn)(rocksdb_t *, char **);
+    const with_flag_fn with_flag = _Generic(&rocksdb_enable_file_deletions, with_flag_fn
+                                            : rocksdb_enable_file_deletions, plain_fn
+                                            : NULL);
+    const plain_fn plain = _Generic(&rocksdb_enable_file_deletions, with_flag_fn
+                                    : NULL, plain_fn
+                                    : rocksdb_enable_file_deletions);
+    if (with_flag != NULL) {
+        with_flag(db, 0, error);
+    } else if (plain != NULL) {
+        plain(db, error);
+    }
+}
+
+void rocks_layout_delete_obsolete(rocksdb_t *db, const char *directory)
+{
+    if (rocks_files_in(directory).tables <= rocks_number(db, ROCKS_LIVE_SIZE)) {
+        return;
+    }
+    /* Enabling deletions makes RocksDB look for the files. The calls nest, so deletions stay off if
+     * RocksDB has disabled them after an error. */
+    char *error = NULL;
+    rocksdb_disable_file_deletions(db, &error);
+    enable_file_deletions(db, &error);
+    rocksdb_free(error); /* The files are looked for again. */
+}
+
 void rocks_layout_await_space(rocksdb_t *db, const char *directory)
 {
     for (int i = 0; i < SPACE_POLLS; i++) {
@@ -166,6 +198,9 @@ void rocks_layout_await_space(rocksdb_t *db, const char *directory)
             (uint64_t)status.f_bavail * status.f_frsize >= need ||
             rocks_files_in(directory).tables <= live) {
             return;
+        }
+        if (i % POLLS_PER_DELETION == 0) {
+            rocks_layout_delete_obsolete(db, directory);
         }
         (void)usleep(SPACE_POLL_US);
     }

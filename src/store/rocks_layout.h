@@ -30,6 +30,11 @@ void rocks_layout_split_wide(rocksdb_t *db,
  * until *is_cancelled. */
 bool rocks_layout_rows_fit(rocksdb_t *db, uint64_t size, const atomic_bool *is_cancelled);
 
+/* Deletes the table files that are neither live nor being read. RocksDB looks for them only when a
+ * compaction or an iterator ends. If a get or a flush was the last to use a compaction's input,
+ * that input would stay until the end of the next compaction. */
+void rocks_layout_delete_obsolete(rocksdb_t *db, const char *directory);
+
 /* Call when a compaction begins. The input of an earlier one stays on the disk while an iterator
  * reads it. This waits for its deletion, for up to ten minutes, if the disk cannot hold both. */
 void rocks_layout_await_space(rocksdb_t *db, const char *directory);

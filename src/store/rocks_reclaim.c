@@ -29,8 +29,12 @@
 #define SMALL_PART     5
 /* Garbage that is not worth it is looked at again so seldom. */
 #define LOOK_MS 1000
+/* A thorough order waits for this multiple of the time that the last one took. */
+#define THOROUGH_REST_FACTOR 20
 /* For the files that RocksDB writes besides tables. */
 #define FREE_MIN ((uint64_t)1024 * 1024)
+
+#define LAST_PREFIX (((uint64_t)1 << 8 * DEAD_PREFIX_SIZE) - 1)
 
 #define BOTTOMMOST_FORCE_OPTIMIZED 3 /* Ingested tombstones may be in the last level already. */
 
@@ -47,6 +51,10 @@ struct reclaimer {
     struct dead_bytes pinned;
     uint64_t pinned_sequence;
     uint64_t unpinned_size; /* Of what is due for that second compaction. */
+    /* Under `compacting`. The writes up to `clean_sequence` have left no garbage, as a compaction
+     * of all keys has shown. No thorough order is followed before `thorough_at_ms`. */
+    uint64_t clean_sequence;
+    uint64_t thorough_at_ms;
 
     pthread_t thread;
     struct reclaim_order order; /* Of the thread. */
@@ -60,7 +68,8 @@ struct reclaimer {
     atomic_bool is_closing;
     atomic_bool is_batching; /* As RocksDB was last told. */
     bool has_thread;
-    bool is_paused; /* RocksDB's own compactions are. */
+    bool is_paused;        /* RocksDB's own compactions are. */
+    const char *directory; /* Stored behind `path`. */
     char path[];
 };
 
@@ -212,38 +221,43 @@ static bool fits(const struct reclaimer *reclaimer, uint64_t garbage)
     return size * (alive + margin) + (double)FREE_MIN < (double)reclaimer->order.free;
 }
 
-static bool has_snapshot_before(const struct reclaimer *reclaimer, uint64_t sequence)
+/* A compaction frees the values that were replaced up to this sequence number. */
+static uint64_t freeable_sequence(const struct reclaimer *reclaimer)
 {
-    return rocks_number(reclaimer->db, ROCKS_SNAPSHOTS) > 0 &&
-           rocks_number(reclaimer->db, ROCKS_OLDEST_SNAPSHOT) < sequence;
+    const uint64_t latest = rocksdb_get_latest_sequence_number(reclaimer->db);
+    return rocks_number(reclaimer->db, ROCKS_SNAPSHOTS) > 0
+               ? rocks_number(reclaimer->db, ROCKS_OLDEST_SNAPSHOT)
+               : latest;
 }
 
-/* Ends a compaction of `range` that has freed `freed` raw bytes. RocksDB does not come back to
- * values that a snapshot has kept, so with a `sequence` other than 0 the rest stays garbage. */
-static void settle_garbage(struct reclaimer *reclaimer,
-                           struct dead_range range,
-                           uint64_t freed,
-                           uint64_t sequence)
+/* Ends a compaction of `range` that has freed at most `freed_max` raw bytes. RocksDB does not come
+ * back to values that a snapshot has kept, so the rest stays garbage. Returns its size. */
+static uint64_t settle_garbage(struct reclaimer *reclaimer,
+                               struct dead_range range,
+                               uint64_t freed_max)
 {
     Q_CHECK(pthread_mutex_lock(&reclaimer->lock) == 0);
-    const uint64_t size = min_u64(range.size, dead_bytes_size_in(&reclaimer->garbage, range));
-    const uint64_t kept =
-        sequence != 0 ? minus_u64(size, max_u64(freed, reclaimer->unpinned_size)) : 0;
+    const struct dead_range gone = {
+        range.first, range.last, min_u64(range.size, max_u64(freed_max, reclaimer->unpinned_size))};
+    const uint64_t size = min_u64(range.size, dead_bytes_remove(&reclaimer->garbage, gone));
+    range.size = minus_u64(size, gone.size);
     reclaimer->unpinned_size = minus_u64(reclaimer->unpinned_size, size);
-    dead_bytes_remove(&reclaimer->garbage,
-                      (struct dead_range){range.first, range.last, size - kept});
-    if (kept > 0) {
-        dead_bytes_add(&reclaimer->pinned, (struct dead_range){range.first, range.last, kept});
-        reclaimer->pinned_sequence = sequence;
+    if (range.size > 0) {
+        dead_bytes_add(&reclaimer->pinned, range);
     }
     dead_bytes_save(&reclaimer->garbage, reclaimer->path);
     Q_CHECK(pthread_mutex_unlock(&reclaimer->lock) == 0);
+    return range.size;
 }
 
 static void compact(struct reclaimer *reclaimer, struct dead_range range)
 {
     const uint64_t sequence = rocksdb_get_latest_sequence_number(reclaimer->db);
-    const bool is_pinned = has_snapshot_before(reclaimer, sequence);
+    const uint64_t freeable = freeable_sequence(reclaimer);
+    const bool is_pinned = freeable < sequence;
+    /* RocksDB would skip the output of a running compaction, which may have had older snapshots. */
+    const bool is_complete =
+        range.first == 0 && range.last == LAST_PREFIX && !rocks_is_compacting(reclaimer->db);
     const uint64_t raw_size = is_pinned ? rocks_raw_size(reclaimer->db) : 0;
     const struct dead_bounds bounds = dead_bytes_bounds_of(&range);
     rocks_layout_split_wide(reclaimer->db, bytes_of(bounds.from, sizeof bounds.from),
@@ -257,8 +271,14 @@ static void compact(struct reclaimer *reclaimer, struct dead_range range)
     if (atomic_load(&reclaimer->is_closing)) {
         return; /* It was cut short. */
     }
-    const uint64_t freed = is_pinned ? minus_u64(raw_size, rocks_raw_size(reclaimer->db)) : 0;
-    settle_garbage(reclaimer, range, freed, is_pinned ? sequence : 0);
+    const uint64_t freed_max =
+        is_pinned ? minus_u64(raw_size, rocks_raw_size(reclaimer->db)) : UINT64_MAX;
+    if (settle_garbage(reclaimer, range, freed_max) > 0) {
+        reclaimer->pinned_sequence = sequence;
+    }
+    if (is_complete) {
+        reclaimer->clean_sequence = freeable;
+    }
     atomic_fetch_add(&reclaimer->reclaims, 1);
 }
 
@@ -268,10 +288,10 @@ static uint64_t size_min(struct reclaim_order order)
 }
 
 /* On a nearly full disk the estimate's margin is more than is free, so the rows are counted. */
-static bool live_rows_fit(struct reclaimer *reclaimer, uint64_t garbage)
+static bool live_rows_fit(struct reclaimer *reclaimer, uint64_t garbage, bool is_thorough)
 {
     const uint64_t free = reclaimer->order.free;
-    const bool has_changed = garbage > reclaimer->counted_garbage + EAGER_SIZE_MIN ||
+    const bool has_changed = is_thorough || garbage > reclaimer->counted_garbage + EAGER_SIZE_MIN ||
                              garbage < reclaimer->counted_garbage ||
                              free > reclaimer->counted_free + FREE_MIN;
     if (!has_changed || rocks_number(reclaimer->db, ROCKS_SNAPSHOTS) > 0) {
@@ -286,7 +306,10 @@ static bool live_rows_fit(struct reclaimer *reclaimer, uint64_t garbage)
 }
 
 /* Whether to compact *range, which has the most garbage. It may be widened to all keys. */
-static bool decide(struct reclaimer *reclaimer, struct dead_range *range, uint64_t all_garbage)
+static bool decide(struct reclaimer *reclaimer,
+                   struct dead_range *range,
+                   uint64_t all_garbage,
+                   bool is_thorough)
 {
     const struct reclaim_order order = reclaimer->order;
     const bool has_garbage = range->size >= size_min(order);
@@ -299,20 +322,21 @@ static bool decide(struct reclaimer *reclaimer, struct dead_range *range, uint64
     const struct rocks_layout layout = rocks_layout_of(reclaimer->db);
     const bool has_unmerged =
         layout.unmerged >= SMALL_SIZE_MIN && layout.unmerged >= layout.size / part_of(order);
-    *range = (struct dead_range){0, ((uint64_t)1 << 8 * DEAD_PREFIX_SIZE) - 1, all_garbage};
-    return (has_garbage || has_unmerged) &&
-           (fits(reclaimer, all_garbage) || live_rows_fit(reclaimer, all_garbage));
+    *range = (struct dead_range){0, LAST_PREFIX, all_garbage};
+    return (has_garbage || has_unmerged || is_thorough) &&
+           (fits(reclaimer, all_garbage) || live_rows_fit(reclaimer, all_garbage, is_thorough));
 }
 
 /* Takes what a compaction could not free yet out of `garbage`, and returns its size. */
 static uint64_t leave_out_pinned(struct reclaimer *reclaimer, struct dead_bytes *garbage)
 {
-    if (!has_snapshot_before(reclaimer, reclaimer->pinned_sequence)) {
+    if (freeable_sequence(reclaimer) >= reclaimer->pinned_sequence) {
         reclaimer->unpinned_size += dead_bytes_size(&reclaimer->pinned);
         dead_bytes_deinit(&reclaimer->pinned);
     }
     for (size_t i = 0; i < reclaimer->pinned.count; i++) {
-        dead_bytes_remove(garbage, reclaimer->pinned.ranges[i]);
+        (void)dead_bytes_remove(garbage,
+                                reclaimer->pinned.ranges[i]); /* The rest is summed later. */
     }
     return dead_bytes_size(&reclaimer->pinned);
 }
@@ -324,6 +348,9 @@ static void *run(void *context)
     if (reclaimer->order.is_batching != reclaimer_is_batching(reclaimer)) {
         rocks_level0_set_batching(reclaimer->db, reclaimer->order.is_batching);
         atomic_store(&reclaimer->is_batching, reclaimer->order.is_batching);
+    }
+    if (!rocks_is_compacting(reclaimer->db)) {
+        rocks_layout_delete_obsolete(reclaimer->db, reclaimer->directory);
     }
     struct dead_bytes garbage = {0};
     Q_CHECK(pthread_mutex_lock(&reclaimer->compacting) == 0);
@@ -340,13 +367,21 @@ static void *run(void *context)
     }
     const uint64_t all_garbage = dead_bytes_size(&garbage);
     dead_bytes_deinit(&garbage);
-    if (decide(reclaimer, &best, all_garbage)) {
+    const uint64_t began_ms = clock_monotonic_ms();
+    const bool is_thorough = reclaimer->order.is_thorough &&
+                             began_ms >= reclaimer->thorough_at_ms &&
+                             freeable_sequence(reclaimer) > reclaimer->clean_sequence;
+    if (decide(reclaimer, &best, all_garbage, is_thorough)) {
         atomic_store(&reclaimer->is_reclaiming, true);
         compact(reclaimer, best);
         atomic_store(&reclaimer->judged_garbage, 0);
         atomic_store(&reclaimer->is_reclaiming, false);
     } else {
         atomic_store(&reclaimer->judged_garbage, all_garbage + pinned);
+    }
+    if (is_thorough && best.last == LAST_PREFIX) {
+        const uint64_t now_ms = clock_monotonic_ms();
+        reclaimer->thorough_at_ms = now_ms + THOROUGH_REST_FACTOR * (now_ms - began_ms);
     }
     Q_CHECK(pthread_mutex_unlock(&reclaimer->compacting) == 0);
     atomic_store(&reclaimer->is_done, true);
@@ -365,8 +400,9 @@ static void join(struct reclaimer *reclaimer)
 struct reclaimer *reclaimer_new(const char *directory, rocksdb_t *db, struct rocks_pace *pace)
 {
     const size_t path_size = strlen(directory) + sizeof FILE_NAME;
-    struct reclaimer *reclaimer = heap_alloc(sizeof *reclaimer + path_size);
+    struct reclaimer *reclaimer = heap_alloc(sizeof *reclaimer + 2 * path_size);
     (void)snprintf(reclaimer->path, path_size, "%s" FILE_NAME, directory);
+    reclaimer->directory = memcpy(reclaimer->path + path_size, directory, strlen(directory) + 1);
     reclaimer->db = db;
     reclaimer->pace = pace;
     Q_CHECK(pthread_mutex_init(&reclaimer->lock, NULL) == 0);

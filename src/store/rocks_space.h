@@ -54,6 +54,9 @@ struct reclaim_order {
     /* The size is to stay near that of the live data. Overwritten values are not counted as
      * garbage, so the upper levels are merged down once they are a fifth of it, or 2 % if eager. */
     bool stays_small;
+    /* With `stays_small`: the estimate may have missed garbage, so if it finds none, all keys are
+     * compacted. That is repeated only after a flush, and takes at most a twentieth of the time. */
+    bool is_thorough;
 };
 /* Starts compacting what is worth it and fits, unless that is under way. While less than `need` is
  * free, RocksDB begins no compaction of its own: one that hits a full disk stops the engine. */

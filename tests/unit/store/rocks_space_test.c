@@ -14,6 +14,7 @@
 #include "store/table.h"
 
 #include <fcntl.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #define ROWS       100
@@ -201,6 +202,49 @@ TEST(a_compaction_runs_if_the_live_rows_fit_although_the_estimates_margin_does_n
         (struct reclaim_order){.is_eager = true, .stays_small = true, .free = free, .need = AMPLE});
 }
 
+/* Leaves garbage that the estimate has lost, as after a crash just behind a flush. */
+static void lose_estimate(struct bench *bench)
+{
+    char path[sizeof bench->directory.path + sizeof "/GARBAGE"];
+    bench_open(bench);
+    write_rows(bench, 1, ENGINE_PUT, 8);
+    flush(bench);
+    close_engines(bench);
+    (void)snprintf(path, sizeof path, "%s/GARBAGE", bench->directory.path);
+    REQUIRE(remove(path) == 0);
+    open_engines(bench);
+}
+
+/* Has the reclaimer judge the order once. A change of batching shows that it has begun. */
+static void judge_once(struct bench *bench, struct reclaim_order order)
+{
+    for (int pass = 0; pass < 2; pass++) {
+        order.is_batching = !rocks_usage(bench->rocks).is_batching;
+        for (int i = 0; rocks_usage(bench->rocks).is_batching != order.is_batching; i++) {
+            REQUIRE(i < 120000);
+            rocks_reclaim(bench->rocks, order);
+            (void)usleep(1000);
+        }
+    }
+}
+
+TEST(a_thorough_order_frees_garbage_that_the_estimate_has_missed_and_then_rests)
+{
+    struct reclaim_order order = {
+        .is_eager = true, .stays_small = true, .free = ALL + ALL / 10 + (1 << 20), .need = AMPLE};
+    struct bench bench;
+    lose_estimate(&bench);
+    judge_once(&bench, order);
+    EXPECT(is_about(rocks_usage(bench.rocks).size, 2 * ALL));
+    order.is_thorough = true;
+    reclaim_until(&bench, order, 1);
+    EXPECT(is_about(rocks_usage(bench.rocks).size, ALL));
+    judge_once(&bench, order);
+    EXPECT(rocks_usage(bench.rocks).reclaims == 1);
+    close_engines(&bench);
+    temporary_directory_remove(&bench.directory);
+}
+
 /* The files of the last level but one, after all above it was compacted into it. */
 static int files_before_last_compaction(bool splits)
 {
@@ -284,7 +328,8 @@ TEST(ranges_of_dead_bytes_stay_disjoint_and_keep_their_sum)
             EXPECT(dead.ranges[j - 1].last < dead.ranges[j].first);
         }
     }
-    dead_bytes_remove(&dead, (struct dead_range){0, 2000, sum - 1});
+    EXPECT(dead_bytes_remove(&dead, (struct dead_range){2000, 3000, sum}) == 0);
+    EXPECT(dead_bytes_remove(&dead, (struct dead_range){0, 2000, sum - 1}) == sum);
     EXPECT(dead.count == 1 && dead_bytes_size(&dead) == 1);
     dead_bytes_deinit(&dead);
 }
@@ -422,12 +467,86 @@ TEST(the_last_reader_of_compacted_files_does_not_wait_for_their_deletion)
     temporary_directory_remove(&bench.directory);
 }
 
-TEST_MAIN(CASE(the_last_reader_of_compacted_files_does_not_wait_for_their_deletion),
+static _Atomic(rocksdb_t *) compacted_in_link;
+static atomic_bool is_disk_full;
+
+/* RocksDB links a flushed file while it holds a reference to the files of the database. */
+int link(const char *from, const char *to)
+{
+    rocksdb_t *db = atomic_exchange(&compacted_in_link, NULL);
+    if (db != NULL) {
+        rocksdb_compact_range(db, NULL, 0, NULL, 0);
+        for (int i = 0; i < 60000 && rocks_is_compacting(db); i++) {
+            (void)usleep(1000);
+        }
+    }
+    return linkat(AT_FDCWD, from, AT_FDCWD, to, 0);
+}
+
+/* A file system without blocks counts as endless. */
+int statvfs(const char *file, struct statvfs *buf)
+{
+    (void)file;
+    *buf = (struct statvfs){.f_frsize = 1, .f_blocks = atomic_load(&is_disk_full)};
+    return 0;
+}
+
+static uint64_t obsolete_size(struct bench *bench)
+{
+    return rocks_files_in(bench->directory.path).tables - rocks_usage(bench->rocks).size;
+}
+
+/* Has a compaction end during a flush. RocksDB then leaves its input on the disk. */
+static void leave_obsolete_files(struct bench *bench)
+{
+    bench_open(bench);
+    collect_flushes(bench, 1);
+    atomic_store(&compacted_in_link, rocks_handles_of(bench->rocks).db);
+    write_rows(bench, 3, ENGINE_PUT, 8);
+    flush(bench);
+    REQUIRE(obsolete_size(bench) >= 3 * ALL);
+}
+
+TEST(the_input_of_a_compaction_that_ended_during_a_flush_is_deleted)
+{
+    struct bench bench;
+    leave_obsolete_files(&bench);
+    for (int i = 0; i < 60000 && obsolete_size(&bench) > 0; i++) {
+        rocks_reclaim(bench.rocks, (struct reclaim_order){.stays_small = true, .free = AMPLE});
+        (void)usleep(1000);
+    }
+    EXPECT(obsolete_size(&bench) == 0 && rocks_usage(bench.rocks).reclaims == 0);
+    close_engines(&bench);
+    temporary_directory_remove(&bench.directory);
+}
+
+TEST(a_compaction_on_a_full_disk_does_not_wait_for_files_that_nobody_reads)
+{
+    struct bench bench;
+    leave_obsolete_files(&bench);
+    atomic_store(&is_disk_full, true);
+    for (int i = 0; i < 4; i++) {
+        write_rows(&bench, 1, ENGINE_PUT, i < 3 ? VALUE_SIZE / 100 : VALUE_SIZE);
+        flush(&bench);
+    }
+    for (int i = 0; i < 60000 && rocks_files_in(bench.directory.path).tables > 4 * ALL; i++) {
+        (void)usleep(1000);
+    }
+    EXPECT(rocks_files_in(bench.directory.path).tables <= 4 * ALL);
+    atomic_store(&is_disk_full, false);
+    close_engines(&bench);
+    temporary_directory_remove(&bench.directory);
+}
+
+TEST_MAIN(CASE(the_input_of_a_compaction_that_ended_during_a_flush_is_deleted),
+          CASE(a_compaction_on_a_full_disk_does_not_wait_for_files_that_nobody_reads),
+          CASE(the_last_reader_of_compacted_files_does_not_wait_for_their_deletion),
           CASE(level_0_collects_twelve_flushes_until_batching_ends),
           CASE(the_engine_is_behind_while_seven_flushes_wait_for_compaction),
           CASE(seven_flushes_skip_compression_after_one_that_did_not_shrink),
           CASE(deleted_rows_are_garbage_also_after_a_restart),
           CASE(a_deleted_range_is_garbage),
+          CASE(a_thorough_order_frees_garbage_that_the_estimate_has_missed_and_then_rests),
           CASE(garbage_that_a_snapshot_kept_through_a_compaction_is_reclaimed_after_its_release),
           CASE(overwritten_values_are_compacted_when_the_database_is_to_stay_small),
           CASE(a_compaction_runs_if_the_live_rows_fit_although_the_estimates_margin_does_not),
