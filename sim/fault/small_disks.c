@@ -23,6 +23,7 @@
 #define PATIENCE_MS 120000
 #define FAULTS_MS   15000
 #define WAIT_MS     5000
+#define TTL_MS      30000
 
 #define KIB           ((uint64_t)1024)
 #define SEGMENT_SIZE  (8 * KIB)
@@ -50,6 +51,8 @@ struct scenario {
     keyspace_id leaderless;
     uint32_t idle_after_ms;
     bool has_faults;
+    bool has_ttls;           /* Leaderless keys expire instead of being deleted. */
+    int64_t ttl_ms;          /* Of the leaderless keys that are written now; 0 = none. */
     uint64_t versions[KEYS]; /* The seed of each key's value; 0 = deleted. */
     struct small_disk disks[SIM_NODES_MAX + 1];
     struct ward ward;
@@ -218,6 +221,10 @@ static void make_write(const struct scenario *scenario, size_t key, struct pair 
         .level = key == LONE_KEY ? LEVEL_ONE : LEVEL_DEFAULT,
         .args = out->args,
         .arg_count = exists ? 2 : 1};
+    if (key < scenario->leaderless_count && scenario->ttl_ms > 0) {
+        out->request.flags |= REQUEST_EXPIRES;
+        out->request.a = scenario->ttl_ms;
+    }
 }
 
 /* Repeats the write until it is acknowledged. */
@@ -322,19 +329,22 @@ static void create_leaderless(struct scenario *scenario)
 
 static void overfill(struct scenario *scenario)
 {
+    const uint64_t expires_at_ms = scenario->has_ttls ? scenario->ward.now_ms + TTL_MS : UINT64_MAX;
     scenario->ward.places[1].is_isolated = true;
     write_key(scenario, 1, LONE_KEY, true);
+    scenario->ttl_ms = scenario->has_ttls ? TTL_MS : 0;
     if (prng_chance(&scenario->prng, 3, 4)) {
         set_faults(scenario, true);
     }
     for (size_t i = 1; i < KEYS; i++) {
         write_key(scenario, scenario->count, i * KEPT_EVERY % KEYS, true); /* Each key once. */
     }
+    scenario->ttl_ms = 0;
     set_faults(scenario, false);
     run_for(scenario, WAIT_MS);
     for (node_id id = 1; id <= scenario->small_count; id++) {
         for (uint64_t waited_ms = 0;
-             goes_on(scenario) &&
+             goes_on(scenario) && scenario->ward.now_ms < expires_at_ms &&
              node_disk_status(ward_node(&scenario->ward, id)->groups).needed == 0;
              waited_ms += 100) {
             run_for(scenario, 100);
@@ -345,15 +355,21 @@ static void overfill(struct scenario *scenario)
     }
 }
 
+/* A key that is kept loses its TTL by a write that the full nodes miss. That write must survive the
+ * expiry of their outdated value. */
 static void delete_most(struct scenario *scenario)
 {
     set_faults(scenario, true);
     for (size_t key = 1; key < KEYS; key++) {
-        if (key % KEPT_EVERY != 0) {
-            write_key(scenario, scenario->count, key, false);
+        const bool is_kept = key % KEPT_EVERY == 0;
+        const bool has_ttl = scenario->has_ttls && key < scenario->leaderless_count;
+        if (has_ttl && !is_kept) {
+            scenario->versions[key] = 0;
+        } else if (has_ttl || !is_kept) {
+            write_key(scenario, scenario->count, key, is_kept);
         }
     }
-    const uint64_t until_ms = scenario->ward.now_ms + FAULTS_MS;
+    const uint64_t until_ms = scenario->ward.now_ms + (scenario->has_ttls ? TTL_MS : FAULTS_MS);
     const uint64_t pause_ms = prng_chance(&scenario->prng, 1, 2) ? 300 : FAULTS_MS;
     while (scenario->ward.now_ms < until_ms && goes_on(scenario)) {
         const size_t key = KEPT_EVERY * prng_between(&scenario->prng, 1, (KEYS - 1) / KEPT_EVERY);
@@ -418,6 +434,7 @@ uint64_t small_disks_run(uint64_t seed, struct violation *violation)
     scenario->violation = violation;
     prng_init(&scenario->prng, seed ^ UINT64_C(0x534D414C4C000002));
     set_up(scenario);
+    scenario->has_ttls = seed % 3 == 0 && scenario->ward.options.version_max == 0;
     write_key(scenario, scenario->count, KEYS - 1, true);
     if (goes_on(scenario)) {
         create_leaderless(scenario);

@@ -1,5 +1,6 @@
 /* A scenario of its own, run after some seeds: a minority of the nodes has disks that are too small
- * for what clients write to a Raft and a leaderless keyspace. Then most keys are deleted.
+ * for what clients write to a Raft and a leaderless keyspace. Then most keys are deleted or
+ * expire.
  *
  * No disk may overflow. While the live data does not fit, those nodes wait and say how much space
  * they need. Afterwards they return by themselves, with every acknowledged write. Power cuts,

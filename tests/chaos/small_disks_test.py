@@ -259,6 +259,37 @@ def doctor_says():
         fleet.await_return()
 
 
+@case("a node returns although it has missed more expired leaderless keys than it can hold",
+      long_only=True)
+def expired():
+    with fleet_on([400, 400, 64]) as fleet:
+        write_mib(fleet, 40)
+        wait_until(lambda: fleet.needed_mib(3), LIMIT_S, "node 3 needs space")
+        for batch in range(30):
+            commands = [("SET", f"k{batch}:{i}", random.randbytes(MIB // 8), "PX", 500)
+                        for i in range(16)]
+            wait_until(lambda c=commands: set(fleet.pipeline(1, LEADERLESS, c)) == {"OK"}, LIMIT_S,
+                       "the keys are written")
+            fleet.model.update({(LEADERLESS, words[1]): None for words in commands})
+        fleet.write(1, LEADERLESS, {"k0:0": (1, 1000)})
+        fleet.write(1, RAFT, {name: None for keyspace, name in fleet.model if keyspace == RAFT})
+        fleet.await_return()
+
+
+@case("a node returns after overwrites that free too little each to count as garbage",
+      long_only=True)
+def shrunk():
+    with fleet_on([400, 400, 64], 1) as fleet:
+        names = [f"k{i}" for i in range(49_000)]
+        for first in range(0, len(names), 1000):
+            fleet.write(1, RAFT, {name: (random.random(), 480)
+                                  for name in names[first:first + 1000]})
+        wait_until(lambda: fleet.metric(3, "quorate_disk_low") == 1
+                   and fleet.metric(3, "quorate_data_bytes") > 21 * MIB, LIMIT_S, "node 3 is full")
+        fleet.write(1, RAFT, dict.fromkeys(names[:16_000], (1, 1)))
+        fleet.await_return()
+
+
 @case("copies that exceed a follower's disk do not stop it", long_only=True)
 def copies():
     with fleet_on([600, 600, 64], 1) as fleet:

@@ -276,6 +276,48 @@ int stored_walk(struct engine *engine,
     return err;
 }
 
+int stored_walk_expiring(struct machine *machine,
+                         struct buf *position,
+                         uint64_t from_ms,
+                         uint64_t until_ms,
+                         stored_visit_fn visit,
+                         void *context)
+{
+    const struct engine_ops *ops = machine->engine->ops;
+    struct storage_key from;
+    struct storage_key to;
+    storage_key_expiry_from(&from, machine->group, from_ms);
+    storage_key_expiry_from(&to, machine->group, until_ms + 1);
+    const bool resumes = bytes_compare(buf_bytes(position), storage_key_bytes(&from)) > 0;
+    const struct bytes start = resumes ? buf_bytes(position) : storage_key_bytes(&from);
+    if (bytes_compare(start, storage_key_bytes(&to)) >= 0) {
+        return Q_OK;
+    }
+    struct engine_iterator *iterator =
+        ops->iterator_new(machine->engine, NULL, start, storage_key_bytes(&to));
+    bool goes_on = true;
+    int err = Q_OK;
+    while (err == Q_OK && goes_on && ops->iterator_next(iterator)) {
+        uint64_t ms = 0;
+        struct bytes key;
+        struct stored_version stored;
+        err = storage_key_expiry_split(ops->iterator_key(iterator), &ms, &key)
+                  ? stored_read(machine, key, &stored)
+                  : Q_ECORRUPT;
+        if (err == Q_OK) {
+            goes_on = visit(context, &stored.record);
+            stored_release(machine, &stored);
+        }
+    }
+    err = err == Q_OK ? ops->iterator_error(iterator) : err;
+    if (err == Q_OK) {
+        buf_clear(position);
+        buf_append(position, goes_on ? storage_key_bytes(&to) : ops->iterator_key(iterator));
+    }
+    ops->iterator_free(iterator);
+    return err;
+}
+
 /* Some replicas have forgotten by now what was taken away from a value that merges, and others have
  * not; and what one holds as a plain version may be made of cells elsewhere. */
 uint64_t stored_hash_one(const struct leaderless_record *record, hlc_time now, uint64_t hash)

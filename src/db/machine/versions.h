@@ -62,6 +62,16 @@ int stored_walk(struct engine *engine,
                 stored_visit_fn visit,
                 void *context);
 
+/* Visits the versions that may be purged in [from_ms, until_ms], in that order, until `visit`
+ * returns false. It continues at `position`, which is empty at first, and leaves it at the version
+ * for which `visit` returned false, or behind the last. */
+int stored_walk_expiring(struct machine *machine,
+                         struct buf *position,
+                         uint64_t from_ms,
+                         uint64_t until_ms,
+                         stored_visit_fn visit,
+                         void *context);
+
 /* Goes on with what reads find of one version by `now`, which is not gone. */
 uint64_t stored_hash_one(const struct leaderless_record *record, hlc_time now, uint64_t hash);
 /* The same for replicas in which reads find the same versions by `now`: some may have forgotten

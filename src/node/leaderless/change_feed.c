@@ -5,6 +5,7 @@
 #include "base/mark.h"
 #include "node/context/context.h"
 #include "node/context/payload.h"
+#include "node/leaderless/expired_values.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/shards.h"
 #include "node/links/peers.h"
@@ -79,6 +80,9 @@ void leaderless_feed_note(struct leaderless_replica *replica,
     }
     if (after->stamp.hlc != 0 && dot_compare(before->stamp, after->stamp) == 0) {
         return; /* Another copy of the same write. */
+    }
+    if (!news->is_merged && expired_values_emptied_at(news) != 0) {
+        return; /* The expiry is reported when the key is purged. */
     }
     struct change change = {.op = OP_SET, .is_gone = version_is_gone(after, 0), .key = news->key};
     struct cells cells = {0};

@@ -6,6 +6,7 @@
 #include "core/hlc/hlc.h"
 #include "db/machine/contention.h"
 #include "node/context/context.h"
+#include "node/leaderless/expired_values.h"
 #include "node/leaderless/merging.h"
 #include "node/leaderless/private.h"
 
@@ -34,6 +35,7 @@ static bool is_conflict(const struct leaderless_replica *replica,
            dot_compare(version_stamp(&arrived->version), version_stamp(&stored->version)) < 0 &&
            !vector_covers(leaderless_replica_vector(replica), other) &&
            merging_newest_is_set_or_del(stored) && merging_newest_is_set_or_del(arrived) &&
+           expired_values_emptied_at(stored) == 0 && expired_values_emptied_at(arrived) == 0 &&
            !(stored->has_deps && token_has(&stored->deps, replica->group, other));
 }
 

@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "core/leaderless/median_clock.h"
 #include "node/context/context.h"
+#include "node/leaderless/clock_driver.h"
 #include "node/leaderless/repair/stranded.h"
 #include "node/leaderless/rounds/replica_choice.h"
 #include "node/leaderless/rounds/write_copy.h"
@@ -121,6 +122,20 @@ static inline struct leaderless_entry *leaderless_entry_at(const struct leaderle
 {
     Q_CHECK(index >= replica->first && index <= replica->last);
     return &replica->entries[index & (replica->capacity - 1)];
+}
+
+/* Logs a write that has this node's newest timestamp, and adds it to the node's stream. Takes the
+ * payload. */
+static inline void leaderless_log_own_write(struct leaderless_replica *replica,
+                                            struct payload *payload,
+                                            hlc_time time,
+                                            const struct leaderless_return *answer_to)
+{
+    const struct origin_operation operation = {time, payload_bytes(payload)};
+    leaderless_make_stream_room(replica, replica->ctx->self, 1);
+    leaderless_write(&replica->core, &operation);
+    leaderless_note_write(replica->shards, time);
+    leaderless_log_append(replica, LEADERLESS_ENTRY_WRITE, payload, answer_to);
 }
 
 /* answers.c */

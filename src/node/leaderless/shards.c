@@ -7,6 +7,7 @@
 #include "node/context/context.h"
 #include "node/leaderless/clock_driver.h"
 #include "node/leaderless/conflicts.h"
+#include "node/leaderless/expired_values.h"
 #include "node/leaderless/hints/hints.h"
 #include "node/leaderless/merging.h"
 #include "node/leaderless/moves/life_driver.h"
@@ -489,6 +490,7 @@ void leaderless_replica_free(struct leaderless_replica *replica)
     for (size_t i = 0; i < replica->core.applied.count; i++) {
         heap_free(replica->core.origins[i].stream.slots);
     }
+    buf_deinit(&replica->expired_position);
     machine_deinit(&replica->machine);
     heap_free(replica);
 }
@@ -590,6 +592,7 @@ void leaderless_shards_turn(struct leaderless_shards *shards)
         for (struct list *link = shards->all.next; link != &shards->all; link = link->next) {
             struct leaderless_replica *replica = LIST_ITEM(link, struct leaderless_replica, link);
             life_driver_tick(replica);
+            expired_values_tick(replica);
             shards->has_departed = shards->has_departed || life_driver_has_departed(replica);
             shards->is_moving = shards->is_moving || is_moving(replica);
             new_count += !leaderless_has_state(replica);

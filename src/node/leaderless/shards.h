@@ -88,9 +88,10 @@ struct leaderless_replica {
     struct leaderless_replica_low low;
     struct transfer_progress progress;
     struct transfer_resume resume;
-    uint64_t transfer_at_ms; /* Peers cannot start another transfer before. */
-    struct list senders;     /* Owned: scans of this replica (page_reader.h). */
-    struct list stranded;    /* Owned: struct stranded_list, by origin. */
+    uint64_t transfer_at_ms;     /* Peers cannot start another transfer before. */
+    struct list senders;         /* Owned: scans of this replica (page_reader.h). */
+    struct list stranded;        /* Owned: struct stranded_list, by origin. */
+    struct buf expired_position; /* Owned: how far expired_values.c has come. */
     struct leaderless_checks checks;
     struct leaderless_feed feed;
 };

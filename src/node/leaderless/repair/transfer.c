@@ -21,6 +21,7 @@
 #include "node/background/pacer.h"
 #include "node/context/context.h"
 #include "node/leaderless/clock_driver.h"
+#include "node/leaderless/expired_values.h"
 #include "node/leaderless/merging.h"
 #include "node/leaderless/moves/life_driver.h"
 #include "node/leaderless/private.h"
@@ -415,7 +416,8 @@ static bool frees_space(struct leaderless_replica *replica, struct bytes encoded
     }
     const struct disk_status disk = node_disk_status(replica->shards->groups);
     const bool shrinks = record.value.size < merging_stored_of(replica, record.key).size;
-    return (shrinks || (record.version.is_tombstone && disk_status_can_compact(&disk))) &&
+    const bool is_gone = record.version.is_tombstone || expired_values_emptied_at(&record) != 0;
+    return (shrinks || (is_gone && disk_status_can_compact(&disk))) &&
            merging_is_news(replica, &record);
 }
 

@@ -5,6 +5,7 @@
 #include "db/machine/versions.h"
 #include "db/reply.h"
 #include "node/leaderless/clock_driver.h"
+#include "node/leaderless/expired_values.h"
 #include "node/leaderless/merging.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/rounds/round_parts.h"
@@ -175,7 +176,9 @@ static void finish(struct round *round)
     struct buf reply = {0};
     /* What the client has seen expire must not come back because of a slow clock. */
     const uint64_t wall_ms = leaderless_clock_now_ms(shards);
-    const uint64_t seen_ms = hlc_to_ms(round->token.seen);
+    const hlc_time emptied_at = expired_values_emptied_at(&record);
+    const uint64_t seen_ms =
+        hlc_to_ms(emptied_at > round->token.seen ? emptied_at : round->token.seen);
     const uint64_t now_ms = wall_ms > seen_ms ? wall_ms : seen_ms;
     round_reply(round, &record, now_ms, &reply);
     if (version_exists(&record.version)) {

@@ -115,13 +115,9 @@ static enum written write_once(struct round *round, struct leaderless_replica *r
     if (payload == NULL) {
         return REFUSED;
     }
-    const struct origin_operation operation = {time, payload_bytes(payload)};
     const struct leaderless_return answer_to = {shards->ctx->self, round->number, 0};
     round->record = payload_ref(payload);
-    leaderless_make_stream_room(replica, shards->ctx->self, 1);
-    leaderless_write(&replica->core, &operation);
-    leaderless_note_write(shards, time);
-    leaderless_log_append(replica, LEADERLESS_ENTRY_WRITE, payload, &answer_to);
+    leaderless_log_own_write(replica, payload, time, &answer_to);
     write_round_stamped(&round->write, (struct dot){time, shards->ctx->self});
     if (round->level >= LEADERLESS_QUORUM && node_has_version(shards->ctx, CLUSTER_VERSION_2)) {
         replica->awaited = time;
