@@ -404,13 +404,14 @@ static void staging_answered(void *owner, void *shard, const struct call_result 
     coordination_answered(transaction);
 }
 
-/* Smaller parts do not shorten the latency of busy or distant shards, so it is left out, unless the
- * calls come close to their timeout. */
+/* Smaller parts do not shorten the latency of busy or distant shards, so only the time for their
+ * bytes is judged. Latency counts towards the calls' timeout: parts stop growing when a doubled one
+ * would take three quarters of it, and shrink when a step has reached it. */
 static void resize_parts(struct coordination *transaction)
 {
     const struct transfer_pace *pace = &transaction->transfer;
     const uint64_t took_ms = pace->answered_ms - pace->step_ms;
-    const uint64_t bytes_ms = took_ms - min_u64(took_ms, pace->latency_ms);
+    const uint64_t bytes_ms = minus_u64(took_ms, pace->latency_ms);
     const uint32_t patience_ms = transaction->coordinator->host->patience_ms;
     const uint64_t safe_ms = (uint64_t)transaction->head.patience_ms / 4 * 3;
     if (bytes_ms > patience_ms || took_ms >= transaction->head.patience_ms ||
