@@ -8,7 +8,6 @@
 
 #include <errno.h>
 #include <string.h>
-#include <unistd.h>
 
 /* {"checksum":"0123456789abcdef","backup":...}: the checksum is of what stands for the dots. */
 #define HEAD     "{\"checksum\":\""
@@ -188,7 +187,7 @@ static json_t *parse(
 static void explain_missing(struct object_store *store, char *error, size_t size)
 {
     const char *location = object_store_location(store);
-    if (object_store_is_directory(store) && access(location, F_OK) != 0) {
+    if (object_store_is_missing(store)) {
         (void)snprintf(error, size, "%s cannot be opened: %s", location, strerror(errno));
     } else if (object_store_stat(store, SERIES_LATEST "/" MANIFEST_NAME, NULL) == Q_OK ||
                object_store_stat(store, SERIES_LATEST, NULL) == Q_OK) {

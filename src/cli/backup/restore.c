@@ -13,7 +13,6 @@
 #include "cli/plural.h"
 
 #include <string.h>
-#include <unistd.h>
 
 /* A field that restore_survey adds to an entry in memory: the newest format that its records need.
  */
@@ -513,12 +512,9 @@ static bool note_entry(void *has_entry, const struct object_entry *entry)
 /* False also for a directory that does not exist, and for a store that cannot be listed. */
 static bool is_empty(struct object_store *store)
 {
-    if (object_store_is_directory(store) && access(object_store_location(store), F_OK) != 0) {
-        return false;
-    }
     bool has_entry = false;
     const int err = object_store_list(store, &(struct object_query){0}, note_entry, &has_entry);
-    return err == Q_OK && !has_entry;
+    return err == Q_OK && !has_entry && !object_store_is_missing(store);
 }
 
 enum cli_exit restore_run(const struct restore_request *request, bool *out_is_base)

@@ -9,7 +9,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <sys/random.h>
-#include <unistd.h>
 
 #define SEGMENT_SIZE ((size_t)4 * 1024 * 1024)
 /* Every catalog repeats the events that are in no page. */
@@ -186,9 +185,7 @@ bool archive_writer_open(struct archive_writer *writer,
 bool archive_rebuild_catalog(struct object_store *store, char message[ARCHIVE_ERROR_SIZE])
 {
     /* Locking would create a directory that does not exist. */
-    const bool is_missing =
-        object_store_is_directory(store) && access(object_store_location(store), F_OK) != 0;
-    if (!is_missing && object_store_lock(store) != Q_OK) {
+    if (!object_store_is_missing(store) && object_store_lock(store) != Q_OK) {
         (void)snprintf(message, ARCHIVE_ERROR_SIZE, "%s", object_store_error(store));
         return false;
     }

@@ -191,6 +191,11 @@ bool object_store_is_directory(const struct object_store *store)
     return store->backend == &directory_backend;
 }
 
+bool object_store_is_missing(const struct object_store *store)
+{
+    return object_store_is_directory(store) && access(store->location, F_OK) != 0;
+}
+
 bool object_store_is_encrypted(const struct object_store *store)
 {
     return store->key_file != NULL;

@@ -68,6 +68,9 @@ bool object_store_was_full(const struct object_store *store);
 /* The path or URL, without a slash at its end. */
 const char *object_store_location(const struct object_store *store);
 bool object_store_is_directory(const struct object_store *store);
+/* Whether the location is a directory that does not exist or cannot be reached; errno then says
+ * why. Such a store lists as empty. On S3 a prefix is never missing, and a missing bucket fails. */
+bool object_store_is_missing(const struct object_store *store);
 bool object_store_is_encrypted(const struct object_store *store);
 
 /* Keeps other writers out until the store is closed or the process dies. A directory is created,

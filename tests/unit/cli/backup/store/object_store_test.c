@@ -157,6 +157,8 @@ TEST(names_cannot_leave_the_store_and_missing_parents_are_not_created)
     EXPECT(get(plain, "a\033b") == Q_ENOTFOUND && says(plain, "a?b"));
     struct object_store *store = object_store_open("unmounted/store", NULL, error, sizeof error);
     EXPECT(object_store_lock(store) == Q_EIO && says(store, "cannot be created"));
+    EXPECT(object_store_is_missing(store));
+    EXPECT(object_store_lock(plain) == Q_OK && !object_store_is_missing(plain));
     object_store_close(store);
 }
 
