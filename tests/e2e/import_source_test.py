@@ -346,8 +346,8 @@ def sound_dumps():
         contains(quorate_import("etcd", path, *target, *flags, stdin=text)[0], "all 3 keys")
     text = b'{"header":{"revision":"7"},"kvs":[{"key":"YQ==","lease":"7587"}],"count":"1"}'
     out, err = quorate_import("etcd", "-", *target, "-o", "json", stdin=text)
-    contains(err, "1 keys had a lease")
-    contains(json.loads(out)["note"], "1 keys had a lease")
+    contains(err, "1 key had a lease in etcd, and does not expire")
+    contains(json.loads(out)["note"], "1 key had a lease")
 
 
 if __name__ == "__main__":

@@ -248,7 +248,7 @@ def from_etcd():
     path.write_text(json.dumps(ETCD, indent=1))
     out, err = quorate("etcd", path, "--keyspace", "5")
     contains(out, "all 3 keys of")
-    contains(err, "1 keys had a lease")
+    contains(err, "1 key had a lease")
     with keyspace(5) as here:
         equal(here.ok("MGET", "/bin", "/config/empty", "/locks/1"), [b"\0\1\xff\xfe", b"", b"held"])
         kvs = [{"key": base64.b64encode(b"k%d" % number).decode(),

@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "cli/import/etcd_dump.h"
+#include "cli/plural.h"
 #include "cli/text_file.h"
 
 #include <errno.h>
@@ -158,8 +159,9 @@ static bool look_over(struct etcd *etcd, bool allows_empty_values, char error[IM
     }
     if (dump.leased > 0) {
         (void)snprintf(etcd->source.note, sizeof etcd->source.note,
-                       "%llu keys had a lease in etcd, and do not expire here",
-                       (unsigned long long)dump.leased);
+                       "%llu %s a lease in etcd, and %s not expire here",
+                       (unsigned long long)dump.leased, plural(dump.leased, "key had", "keys had"),
+                       plural(dump.leased, "does", "do"));
     }
     return true;
 }
