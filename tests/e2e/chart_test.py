@@ -210,19 +210,24 @@ def network():
           labels - {"quorate", "quorate-bind"})
 
 
-def run_hook(name, values, installed_replicas=None, is_installed=False):
-    """(exit code, output) of a hook's script, in a pod that has no secret and reaches no node."""
+def run_hook(name, values, installed_replicas=None, is_installed=False, keyspace_list=None):
+    """(exit code, output) of a hook's script, in a pod that has no secret and reaches no node.
+    With `keyspace_list`, a shell command that stands in for that call, it upgrades a restore."""
     (container,) = pod_of(render(values)["Job", f"quorate-{name}"])["containers"]
     directory = new_directory()
-    (directory / "quorate").symlink_to(QUORATE)
-    (directory / "getent").write_text('#!/bin/sh\ntest "$2" = kubernetes.default.svc\n')
-    (directory / "getent").chmod(0o755)
+    for program, script in (
+            ("quorate", f'case $1 in keyspace) {keyspace_list};; *) exec "{QUORATE}" "$@";; esac'),
+            ("getent", 'test "$2" = kubernetes.default.svc')):
+        (directory / program).write_text(f"#!/bin/sh\n{script}\n")
+        (directory / program).chmod(0o755)
     variables = pod_environment(container, {"namespace": "data"},
                                 lambda name: {"replicas": installed_replicas})
     variables = {key: value.replace("/etc/quorate", str(directory))
                  for key, value in variables.items()}
     variables |= service_links([{"metadata": {"name": "quorate"}, "spec": {
         "clusterIP": "127.0.0.1", "ports": [{"port": 7480}]}}] * is_installed)
+    if keyspace_list:
+        variables |= {"SKIPS_RESTORE": "true", "BEGAN_RESTORE": "true", "GENERATES": "blindly"}
     words = [expand(word, variables) for word in container["command"] + container["args"]]
     code, out, err = run(words, env={**variables, "TMPDIR": str(directory),
                                      "QUORATE_DATA_DIR": str(directory / "data"),
@@ -243,6 +248,16 @@ def first_hooks():
             (("drain", "replicas: 5", "3", True), 0, "No pod leaves")):
         code, output = run_hook(*arguments)
         equal(code, wanted, output)
+        contains(output, message)
+
+
+@case("an upgrade advises a new installation only if the cluster shows an unfinished restore")
+def restore_check():
+    for keyspace_list, message, advises_it in (
+            ("echo '\"restore_id\": 2'", "no finished restore", True),
+            ("echo no node answers >&2; exit 1", "no node answers\nThe cluster could not", False)):
+        code, output = run_hook("check", "", "3", True, keyspace_list)
+        equal((code, "helm uninstall" in output), (1, advises_it), output)
         contains(output, message)
 
 

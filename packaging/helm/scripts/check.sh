@@ -48,12 +48,16 @@ fi
 quorate serve "$@" --check-config || refuse "Correct the values or the secrets."
 
 # `restore --once` records an odd restore_id when it has restored both keys and users.
-if [[ $SKIPS_RESTORE == true && ${BEGAN_RESTORE:-} == true ]] &&
-    ! admin keyspace list -o json | grep -Eq '"restore_id": [0-9]*[13579]\b'; then
-    refuse "The cluster shows no finished restore, and an upgrade would leave it out." \
-        "If the Job $NAME-restore still runs, wait for it. Otherwise run helm uninstall," \
-        "wait until the nodes' pods are gone, and install again." \
-        "If the cluster needs no restore, remove restore from the values."
+if [[ $SKIPS_RESTORE == true && ${BEGAN_RESTORE:-} == true ]]; then
+    keyspaces=$(admin keyspace list -o json) ||
+        refuse "The cluster could not be asked whether its restore has finished." \
+            "Correct the error above, and try again. If the restore has finished and the cluster" \
+            "needs this upgrade in order to start, remove restore from the values."
+    grep -Eq '"restore_id": [0-9]*[13579]\b' <<<"$keyspaces" ||
+        refuse "The cluster shows no finished restore, and an upgrade would leave it out." \
+            "If the Job $NAME-restore still runs, wait for it. Otherwise run helm uninstall," \
+            "wait until the nodes' pods are gone, and install again." \
+            "If the cluster needs no restore, remove restore from the values."
 fi
 
 if [[ -n $installed ]]; then
