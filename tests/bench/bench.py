@@ -1,8 +1,8 @@
 #!/usr/bin/python3
 """`make bench`: Quorate beside Valkey, Kvrocks, etcd and the floor, in one report.
 
-Each row is saved as it ends. Its turns join earlier ones of the same build and options, and replace
-others. Exit code 1: something failed to run. A missed target is no failure.
+Each row is saved as it ends. Its turns join the saved or published ones of the same build and
+options, and replace others. Exit code 1: something failed to run. A missed target is no failure.
 docs/reference/performance.md has the method.
 """
 import argparse
@@ -16,20 +16,22 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "e2e"))
 from generator import LOADGEN  # noqa: E402
 from harness import QUORATE, ROOT  # noqa: E402
 from report import page, results, tables, targets, turns  # noqa: E402
-from report.rows import ROWS, SECTIONS, TARGET_SECTIONS  # noqa: E402
+from report.rows import GROUPS, ROWS, SECTIONS  # noqa: E402
+
+MANUAL = ROOT / "docs/reference/performance.md"
 
 
 def parse():
     parser = argparse.ArgumentParser(description=__doc__)
     add = parser.add_argument
     add("--section", metavar="NAME,...",
-        help=f"`targets`, `all`, or some of {','.join(SECTIONS)} (targets, which are the first "
-        f"{len(TARGET_SECTIONS)}; with --only or --list, all)")
+        help=f"`all`, `targets`, their halves `targets-1` and `targets-2`, or some of "
+        f"{','.join(SECTIONS)} (targets; with --only or --list, all)")
     add("--only", metavar="ROW,...", help="names of rows, or patterns: 'set,get-c*'")
     add("--systems", metavar="NAME,...", help="only these entries of the rows: 'quorate,redis'")
     add("--list", action="store_true", help="name the rows and their entries, and stop")
     add("--resume", action="store_true", help="skip rows that are saved whole with these options")
-    add("--rounds", type=int, default=5, help="turns of each entry; at most 3 if sustained (5)")
+    add("--rounds", type=int, default=5, help="turns of each entry; at most 2 in `targets` (5)")
     add("--seconds", type=float, default=10, help="of a turn; times 3 if it is sustained (10)")
     add("--keys", type=int, default=400000, help="strings in the keyspace (%(default)s)")
     add("--out", type=pathlib.Path, default=ROOT / "build/bench", help="results (build/bench)")
@@ -46,9 +48,9 @@ def parse():
 def choose(parser, options):
     """The rows to measure, by name, with the entries that were asked for."""
     section = options.section or ("all" if options.only or options.list else "targets")
-    sections = {"all": SECTIONS, "targets": TARGET_SECTIONS}.get(section) or section.split(",")
+    sections = GROUPS.get(section) or section.split(",")
     if not set(sections) <= set(SECTIONS):
-        parser.error(f"--section takes `targets`, `all` or some of {','.join(SECTIONS)}")
+        parser.error(f"--section takes one of {','.join(GROUPS)}, or some of {','.join(SECTIONS)}")
     rows = {name: row for each in sections for name, row in SECTIONS[each].items()}
     if options.only:
         patterns = options.only.split(",")
@@ -87,7 +89,8 @@ def measure(rows, options):
     began, has_failed = time.monotonic(), False
     for name, cells in turns.measure_rows(rows, options):
         row = {"title": rows[name].title, "setting": setting, "pool": pool, "cells": cells}
-        row = results.pooled(results.load(options.out, [name]).get(name, {}), row)
+        earlier = {**page.published(MANUAL), **results.load(options.out, [name])}
+        row = results.pooled(earlier.get(name, {}), row)
         results.save(options.out, name, row)
         has_failed |= any("failed" in cell for cell in cells.values())
         verdicts = [each for each in targets.judge({name: row}) if "value" in each]
@@ -113,8 +116,7 @@ def main():
         sys.exit(f"bench: {options.out} has no results; measure first")
     print(page.write(saved, options.out))
     if options.publish:
-        print(page.publish(saved, ROOT / "docs/reference/performance.md",
-                           ROOT / "tests/bench/REPORT.md", ROOT / "README.md"))
+        print(page.publish(saved, MANUAL, ROOT / "tests/bench/REPORT.md", ROOT / "README.md"))
     return int(has_failed)
 
 

@@ -203,7 +203,7 @@ def row():
     text = page.publish(results.load(directory, rows.ROWS), path, report).read_text()
     expect(text.startswith(f"by hand\n{page.BEGIN}\n| work |") and text.endswith("too\n"), text)
     expect("stale" not in text, text)
-    contains(text, "\n- today; here\n")
+    contains(text, "\n- today, commit of-set; here: `set`\n")
     for part in ("(`set`) | floor | ", "(`set-c1`)", "one node | failed"):
         contains(text, part)
     expect("target" not in text and "verdict" not in text, text)
@@ -220,12 +220,14 @@ def verdicts():
     seen = intervals, [(200.2, 200.4)], 100000
     busy, quiet = background.busy_intervals(*seen), background.quiet_intervals(*seen)
     work = background.compare(busy, quiet, 1)
-    cells = {"set": {"quorate": runs("ops_per_s", 1, 130, 900, measured_us=30 * 10**6),
-                     "replicated": runs("ops_per_s", *[100] * 3),
-                     "redis": runs("ops_per_s", *[260] * 3)},
-             "zadd": {"quorate": runs("ops_per_s", *[100] * 3, measured_us=10**6),
-                      "replicated": runs("ops_per_s", *[100] * 3)},
-             "capacity": {"get-3": runs("capacity", 10), "get-12": runs("capacity", 29)},
+    sustained, short = {"measured_us": 30 * 10**6}, {"measured_us": 5 * 10**6}
+    cells = {"set": {"quorate": runs("ops_per_s", 1, 130, 900, **sustained),
+                     "replicated": runs("ops_per_s", *[100] * 3, **sustained),
+                     "redis": runs("ops_per_s", *[260] * 3, **short)},
+             "zadd": {"quorate": runs("ops_per_s", 100, 100, **short),
+                      "replicated": runs("ops_per_s", 100, 100, **short)},
+             "capacity": {"get-3": runs("capacity", 10), "get-12": runs("capacity", 29),
+                          "get-24": runs("capacity", 60)},
              "get-disk": {"quorate": runs("ops_per_s", *[2] * 3, more={"MiB of values": 390}),
                           "kvrocks": runs("ops_per_s", *[1] * 3)},
              "set-setups": {"quorate": runs("ops_per_s", *[80] * 5),
@@ -236,8 +238,9 @@ def verdicts():
                                               "cached_ops_per_s": 100}] * 5}}}
     judged = targets.judge({name: {"cells": each} for name, each in cells.items()})
     equal([(round(each["value"], 2), each["verdict"]) for each in judged if "value" in each],
-          [(1.3, "not established"), (0.5, ""), (1, "met (turns shorter than 30 s)"),
-           (2.9, "missed (only 1 of 3 rounds)"), (2, "met (with only 390 MiB of values)"),
+          [(1.3, "not established"), (0.5, "(turns of 30 s : 5 s)"), (1, "met (turns of 5 s)"),
+           (2.9, "missed (only 1 of 2 rounds)"), (6, "not established (only 1 of 2 rounds)"),
+           (2, "met (with only 390 MiB of values)"),
            (0.5, ""), (90, "(a compaction in only 1 of 5 turns)"), (0.1, "(only 1 of 5 rounds)"),
            (0.36, ""), (348, "")])
     equal(sum(bool(each["goal"]) for each in targets.judge({})), 17)
@@ -253,19 +256,30 @@ def pooling():
                  measured("new", quorate=999), measured("new", quorate=90, redis=100)):
         row = results.pooled(row, each)
     equal(results.values(row["cells"]["quorate"]), [50, 999, 90])
-    contains(page.headline({"set": row}), "| SET | 70 | 0.70 (0.50 to 0.90) |")
+    contains(page.headline({"set": row}), "| SET | 70 | 0.70 (0.50 to 0.90) † |")
 
 
-@case("sections of different builds are not published together")
-def one_run():
-    page.require_one_run({"set": {"pool": "new"}, "zadd": {"pool": "new"},
-                          "script": {"pool": "old"}})
-    try:
-        page.require_one_run({"set": {"pool": "new"}, "zadd": {"pool": "old"}})
-    except SystemExit as refusal:
-        contains(refusal.code, "  new: set\n  old: zadd")
-    else:
-        raise AssertionError("the rows were accepted")
+@case("sections are published with their own commits, and an older release fills no target")
+def commits():
+    def measured(release, commit, *names):
+        runs = [{"ops_per_s": 10, "measured_us": 30 * 10**6}] * 2
+        return {"title": "", "setting": f"today, commit {commit}; here; Quorate {release}, etcd 3",
+                "cells": {name: {"title": name, "runs": runs} for name in ("quorate", *names)}}
+    path, report, readme = (new_directory() / name for name in ("page.md", "report", "readme"))
+    for each in path, report, readme:
+        each.write_text(page.BEGIN + page.END)
+    for saved in ({"set": measured("0.9.0", "old", "replicated"),
+                   "script": measured("0.9.0", "old", "redis")},
+                  {"zadd": measured("0.10.0", "first", "replicated")},
+                  {"sadd": measured("0.10.0", "second", "replicated")}):
+        page.publish(saved, path, report, readme)
+    equal(list(page.published(path)), ["zadd", "sadd", "script"])
+    for part in ("| 0.10.0, first | ≥ 1 | met |", "| 0.10.0, second | ≥ 1 | met |",
+                 "| SET / three Valkeys |  |  |  |  | ≥ 1.3 | not measured"):
+        contains(report.read_text(), part)
+    contains(path.read_text(), "| 0.9.0, old |")
+    contains(readme.read_text(), "| 1.00 (1.00 to 1.00) |\n\nMedians and ranges of rounds, from "
+                                 "development builds of 0.10.0.")
 
 
 @case("capacity counts only the requests between its two samples")

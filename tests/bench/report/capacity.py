@@ -13,7 +13,7 @@ from harness import expect, wait_until
 from .loads import TOLERANCE
 from .results import attempt, problem
 from .systems import START_LIMIT_S, Quorate
-from .turns import SUSTAINED_ROUNDS, TRIES, Entry, Row
+from .turns import TARGET_ROUNDS, TRIES, Entry, Row
 
 NODES = (3, 12, 24)
 READS = {"set": 0, "get": 100}
@@ -66,7 +66,7 @@ def under_load(cluster, reads, seconds):
     requests = requests_between(load.intervals, before["at"], after["at"])
     expect(requests > 0, "no request was answered")
     busiest = max(b - a for a, b in zip(before["loops"], after["loops"]))
-    return {"capacity": round(requests / busiest),
+    return {"capacity": round(requests / busiest), "measured_us": round(seconds * 1e6),
             "shared_per_s": round(requests / (after["at"] - before["at"])),
             "cpu_us": round(1e6 * (after["all"] - before["all"]) / requests, 2),
             "segments": round((after["segments"] - before["segments"]) / requests, 2)}
@@ -111,4 +111,4 @@ class CapacityRow(Row):
 
 ROW = CapacityRow("capacity", [
     Entry(f"{command}-{nodes}", f"{command.upper()}, {nodes} nodes", nodes, reads)
-    for nodes in NODES for command, reads in READS.items()], rounds_max=SUSTAINED_ROUNDS)
+    for nodes in NODES for command, reads in READS.items()], rounds_max=TARGET_ROUNDS)

@@ -14,8 +14,8 @@ def measured(saved, row, name):
 
 def draw_latency(figure, saved):
     names = [name for name in tail.ROWS if name in saved]
-    figure.suptitle("p99 of SET against the offered load; lower is better, and × marks a load that "
-                    "the system did not keep up with", fontsize=10)
+    figure.suptitle("p99 of SET against the offered load, in short turns; lower is better, and × "
+                    "marks a load that the system did not keep up with", fontsize=10)
     for axes, row in zip(figure.subplots(1, len(names), sharey=True, squeeze=False)[0], names):
         for number, (name, title) in enumerate(deployed.TITLES.items()):
             cells = {rate: cell for rate in tail.RATES

@@ -3,7 +3,7 @@ import functools
 
 from . import loads
 from .systems import CLOUD, Quorate, Redis
-from .turns import QUORATE_3, REDIS, Entry
+from .turns import QUORATE_3, REDIS, Entry, short
 
 # The kinds of Quorate, of three Valkeys and of one.
 ON_THIS_MACHINE = QUORATE_3, functools.partial(Redis, 3), REDIS
@@ -14,24 +14,19 @@ TITLES = {"quorate": "Quorate", "replicated": "three Valkeys",
           "waitaof": "three Valkeys with WAITAOF", "redis": "one Valkey"}
 
 
-def entries(turn, load, confirmed=None, kinds=ON_THIS_MACHINE):
-    """turn(load) is the turn of each. The load `confirmed`, if there is one, adds WAITAOF."""
+def entries(turn, load, confirmed=None, kinds=ON_THIS_MACHINE, other_turn=short):
+    """turn(load) is the turn of Quorate and of three Valkeys, which targets compare. The other
+    peers have other_turn(load). The load `confirmed`, if there is one, adds WAITAOF."""
     quorate, replicated, single = kinds
-    return [Entry(name, TITLES[name], kind, turn(each))
-            for name, kind, each in (("quorate", quorate, load), ("replicated", replicated, load),
-                                     ("waitaof", replicated, confirmed), ("redis", single, load))
-            if each]
+    return [Entry(name, TITLES[name], kind, own_turn(each)) for name, kind, own_turn, each in (
+        ("quorate", quorate, turn, load), ("replicated", replicated, turn, load),
+        ("waitaof", replicated, other_turn, confirmed), ("redis", single, other_turn, load))
+        if each]
 
 
-def writes(turn, commands, kinds=ON_THIS_MACHINE, **flags):
-    """The entries for a template of template_load.c."""
-    return entries(turn, loads.generator(commands=commands, **flags),
-                   loads.confirmed(commands, **flags), kinds)
-
-
-def sets(turn, kinds=ON_THIS_MACHINE, **flags):
+def sets(turn, kinds=ON_THIS_MACHINE, other_turn=short, **flags):
     return entries(turn, loads.generator(reads=0, **flags),
-                   loads.confirmed("SET {key} {value}", **flags), kinds)
+                   loads.confirmed("SET {key} {value}", **flags), kinds, other_turn)
 
 
 def gets(turn, kinds=ON_THIS_MACHINE, **flags):

@@ -11,7 +11,7 @@ import threading
 
 from .loads import generator
 from .systems import Kvrocks, Quorate
-from .turns import REDIS, Entry, sustained, sustained_row
+from .turns import REDIS, Entry, sustained, target_row
 
 MEMORY_MIB = 96
 VALUE_SIZE = 1024
@@ -26,8 +26,6 @@ def with_valkeys_memory(keys, value_size):
 
 
 IN_MEMORY = (("quorate", "Quorate, one node with Valkey's memory", with_valkeys_memory),
-             ("half", "Quorate, one node with `--memory 50%`",
-              functools.partial(Quorate, 1, options=["--memory", "50%"])),
              ("redis", "one Valkey", REDIS))
 ON_DISK = (("quorate", "Quorate, one node",
             functools.partial(Quorate, 1, options=["--memory", f"{MEMORY_MIB}M"])),
@@ -61,7 +59,7 @@ def uncached(reads, system, ports, seconds):
 
 
 def rows(suffix, title, stores, load):
-    return {f"{command.lower()}-{suffix}": sustained_row(
+    return {f"{command.lower()}-{suffix}": target_row(
         f"{command}, {title}",
         [Entry(*store, sustained(functools.partial(load, reads))) for store in stores],
         value_size=VALUE_SIZE, keys_factor=KEYS_FACTOR)

@@ -1,11 +1,10 @@
 """The report: Markdown and its JSON, by itself or inside a page of the documents."""
 import collections
 import json
-import re
 import sys
 
 from . import charts, deployed, results, tables, targets
-from .rows import ROWS, TARGET_SECTIONS
+from .rows import ROWS, TARGET_ROWS
 
 HEADLINE_ROWS = ("set", "set-cloud", "get", "hset", "zadd", "bullmq")
 NOT_RUN = results.problem({"absent": "not run"})
@@ -14,11 +13,11 @@ END = "<!-- end: written by tests/bench/bench.py --publish -->\n"
 
 
 def settings(saved):
-    """Lists the rows by release, machine and options. Only the JSON names commits."""
+    """Lists the rows by commit, machine, release and options."""
     names = collections.defaultdict(list)
     for name, row in saved.items():
         pooled = f", {row['invocations']} runs pooled" if "invocations" in row else ""
-        names[re.sub(r", commit [^;]*", "", row["setting"]) + pooled].append(f"`{name}`")
+        names[row["setting"] + pooled].append(f"`{name}`")
     return "\n".join(f"- {setting}" + (f": {', '.join(of)}" if len(names) > 1 else "")
                      for setting, of in names.items())
 
@@ -55,27 +54,27 @@ def write(saved, directory):
 
 def headline(saved):
     """The README's table: Quorate's rate, and its ratio to each peer that was measured."""
-    def ratio(each):
-        return f"{each['value']:.2f} ({min(each['samples']):.2f} to {max(each['samples']):.2f})"
+    def ratio(name, peer):
+        each, cells = verdicts[name, peer], saved[name]["cells"]
+        is_short = min(targets.turn_s(cells[side])
+                       for side in ("quorate", peer)) < targets.SUSTAINED_S
+        return (f"{each['value']:.2f} ({min(each['samples']):.2f} to {max(each['samples']):.2f})"
+                + " †" * is_short)
 
     verdicts = {(each.row, each.theirs): verdict for each in targets.COMPARISONS
                 if each.row in HEADLINE_ROWS and each.theirs in deployed.TITLES
                 for verdict in [each.judge(saved)] if "value" in verdict}
     names = [name for name in HEADLINE_ROWS if any(row == name for row, _ in verdicts)]
     peers = [name for name in deployed.TITLES if any(peer == name for _, peer in verdicts)]
-    ours = [saved[name]["cells"]["quorate"] for name in names]
     rates = {row: verdict["ours"] for (row, _), verdict in reversed(verdicts.items())}
     lines = [[ROWS[name].title, tables.number(rates[name]),
-              *(ratio(verdicts[name, peer]) if (name, peer) in verdicts else "" for peer in peers)]
+              *(ratio(name, peer) if (name, peer) in verdicts else "" for peer in peers)]
              for name in names]
-    releases = sorted({release for name in names for release in
-                       re.findall(r"Quorate (\S+),", saved[name].get("setting", ""))})
-    turns = (f"Each turn lasted {targets.SUSTAINED_S} s, and includes its compactions"
-             if all(map(targets.is_sustained, ours)) else
-             "The turns were short, and sustained write rates are lower")
+    releases = sorted({release for name in names for release in results.build_of(saved[name])[:1]})
     head = ["load", "Quorate, per second", *(f"ratio to {deployed.TITLES[peer]}" for peer in peers)]
     return (f"{tables.table(head, lines)}\n\nMedians and ranges of rounds, from development builds "
-            f"of {' and '.join(releases)}. {turns}.")
+            f"of {' and '.join(releases)}. Turns last {targets.SUSTAINED_S} s and include their "
+            "compactions, except that at † one side or both had short turns, which flatter writes.")
 
 
 def replace_block(path, text, begin=BEGIN, end=END):
@@ -86,31 +85,34 @@ def replace_block(path, text, begin=BEGIN, end=END):
     path.write_text(f"{before}{begin}\n{text.rstrip()}\n\n{end}{after}")
 
 
-def require_one_run(saved):
-    """The sections with targets may be measured apart, but with one build and equal options."""
-    pools = collections.defaultdict(list)
-    for name in (name for section in TARGET_SECTIONS.values() for name in section if name in saved):
-        pools[saved[name].get("pool")].append(name)
-    if len(pools) > 1:
-        sys.exit("bench: these rows are of different builds or options; measure them again, or "
-                 "delete their files:\n" +
-                 "\n".join(f"  {pool}: {', '.join(names)}" for pool, names in pools.items()))
+def published(path):
+    """The rows of the manual's page at `path`, from the folder of the page's name."""
+    file = path.with_suffix("") / "report.json"
+    return json.loads(file.read_text()) if file.exists() else {}
+
+
+def without_outdated(rows):
+    """The sections with targets show the newest release alone, though of any of its commits."""
+    releases = {name: [int(part) for release in results.build_of(row)[:1]
+                       for part in release.split(".")] for name, row in rows.items()}
+    newest = max((releases[name] for name in TARGET_ROWS & set(rows)), default=[])
+    return {name: row for name, row in rows.items()
+            if name not in TARGET_ROWS or releases[name] == newest}
 
 
 def publish(saved, path, report, readme=None):
     """Replaces what stands between the markers: the manual's page at `path` gets the figures, and
-    `report` the targets and verdicts. The JSON goes into a folder of the page's name.
-    Published rows that were not measured again stay."""
-    require_one_run(saved)
-    published = path.with_suffix("") / "report.json"
-    known = {**(json.loads(published.read_text()) if published.exists() else {}), **saved}
-    rows = {name: known[name] for name in ROWS if name in known}
+    `report` the targets and verdicts. Published rows that were not measured again stay, unless they
+    are outdated."""
+    known = {**published(path), **saved}
+    rows = without_outdated({name: known[name] for name in ROWS if name in known})
     verdicts = targets.judge(rows)
-    published.parent.mkdir(exist_ok=True)
+    folder = path.with_suffix("")
+    folder.mkdir(exist_ok=True)
     replace_block(path, tables.of_results([each for each in verdicts if each["verdict"] != NOT_RUN])
-                  + details(rows, published.parent, f"{path.stem}/"))
+                  + details(rows, folder, f"{path.stem}/"))
     replace_block(report, judged([each for each in verdicts if each["goal"]]))
-    published.write_text(results.to_json(rows))
+    (folder / "report.json").write_text(results.to_json(rows))
     if readme:
         replace_block(readme, headline(rows))
     return path

@@ -68,6 +68,12 @@ def setting(options):
             f"{sizes(options)}")
 
 
+def build_of(row):
+    """The release and the commit that a row was measured on."""
+    found = re.search(r"commit ([^;]+);.* Quorate ([\d.]+)", row.get("setting", ""))
+    return (found[2], found[1]) if found else ()
+
+
 def pool_of(options):
     """Equal for invocations that measure the same build in the same way."""
     build = hashlib.sha256(pathlib.Path(QUORATE).read_bytes()).hexdigest()[:16]

@@ -4,8 +4,8 @@ import functools
 from . import (background, capacity, deployed, failover, growth, loads, on_disk, simulator,
                slow_disk, structures, tail)
 from .systems import Cells, Echo, Floor, Latencies, Quorate, ReadFloor, TlsQuorate, TlsRedis
-from .turns import (ETCD_3, KVROCKS, QUORATE_1, QUORATE_3, REDIS, Entry, Row, sustained,
-                    sustained_row, under)
+from .turns import (ETCD_3, KVROCKS, QUORATE_1, QUORATE_3, REDIS, Entry, Row, short, sustained,
+                    target_row, under)
 
 LEADERLESS = functools.partial(Quorate, 3, leaderless=True)
 SHARDED = functools.partial(Quorate, 3, shards=16)
@@ -75,33 +75,36 @@ def pipeline(name, title, commands):
 
 WRITE, READ, PAIRS = "SET {key} {value}", "GET {key}", loads.PIPELINE_PAIRS
 
-SHORT = functools.partial(under, length=0.5)
 CLOUD = deployed.CLOUD_TITLE
 
-# With the default options, each of these takes less than 25 minutes on two cores.
-TARGET_SECTIONS = {
-    "strings": {
-        "set": sustained_row("SET", deployed.sets(sustained) + entries("floor", sustained, **SET)),
-        "get": sustained_row("GET", deployed.gets(sustained) +
-                             entries("read-floor", sustained, **GET))},
+# With the default options, each half takes about 25 minutes on two cores. Rows that share their
+# systems follow each other, so that those are filled once.
+FIRST_HALF = {
+    "strings": {"set": target_row("SET", deployed.sets(sustained) +
+                                  entries("floor", short, **SET))},
     "one-client": {
-        "set-c1": Row("SET, 1 client", deployed.sets(SHORT, clients=1) +
-                      entries("floor", SHORT, clients=1, **SET)),
-        "get-c1": Row("GET, 1 client", deployed.gets(SHORT, clients=1) +
-                      entries("read-floor", SHORT, clients=1, **GET))},
-    "hashes": {
-        "hset": structures.HSET,
-        "bullmq": sustained_row("BullMQ jobs", deployed.entries(sustained, loads.bullmq))},
+        "set-c1": target_row("SET, 1 client",
+                             deployed.entries(short, loads.generator(clients=1, **SET)) +
+                             entries("floor", short, clients=1, **SET)),
+        "get-c1": target_row("GET, 1 client", deployed.gets(short, clients=1) +
+                             entries("read-floor", short, clients=1, **GET))},
+    "jobs": {"bullmq": target_row("BullMQ jobs", deployed.entries(sustained, loads.bullmq))},
+    "capacity": {"capacity": capacity.ROW},
+    "hashes": {"hset": structures.HSET},
     "sets": {"zadd": structures.ZADD, "sadd": structures.SADD},
     "lists": {"lpush": structures.LPUSH, "rpop": structures.RPOP},
-    "cloud": {
-        "set-cloud": sustained_row(f"SET, {CLOUD}", deployed.sets(sustained, deployed.IN_A_CLOUD)),
-        "get-cloud": sustained_row(f"GET, {CLOUD}", deployed.gets(sustained, deployed.IN_A_CLOUD))},
-    "latency": tail.ROWS,
-    "capacity": {"capacity": capacity.ROW},
+}
+SECOND_HALF = {
     "in-memory": on_disk.IN_MEMORY_ROWS,
     "on-disk": on_disk.ON_DISK_ROWS,
+    "reads": {"get": target_row("GET", deployed.gets(sustained) +
+                                entries("read-floor", short, **GET))},
+    "latency": tail.ROWS,
+    "cloud": {"set-cloud": target_row(f"SET, {CLOUD}", deployed.sets(short, deployed.IN_A_CLOUD)),
+              "get-cloud": target_row(f"GET, {CLOUD}", deployed.gets(short, deployed.IN_A_CLOUD))},
 }
+TARGET_SECTIONS = {**FIRST_HALF, **SECOND_HALF}
+TARGET_ROWS = {name for section in TARGET_SECTIONS.values() for name in section}
 SECTIONS = {
     **TARGET_SECTIONS,
     "setups": {
@@ -154,4 +157,6 @@ SECTIONS = {
         "keys-1m": growth.row(2.5, "quorate", "redis", "etcd"),
         "keys-20m": growth.row(50, "redis")},
 }
+GROUPS = {"all": SECTIONS, "targets": TARGET_SECTIONS, "targets-1": FIRST_HALF,
+          "targets-2": SECOND_HALF}
 ROWS = {name: row for section in SECTIONS.values() for name, row in section.items()}

@@ -5,7 +5,7 @@ import mix
 from harness import encode
 
 from . import deployed, loads
-from .turns import KVROCKS, QUORATE_3, REDIS, Entry, Row, sustained, sustained_row, under
+from .turns import KVROCKS, QUORATE_3, REDIS, Entry, Row, sustained, target_row, under
 
 PIPELINE = 16
 KEYS = 1000  # So few strings that these rows share systems only with each other.
@@ -32,24 +32,28 @@ delete_strings = delete(*(f"bench:{key:010}" for key in range(KEYS)))
 
 
 def fill_list(system, seconds):
+    """Adds to what LPUSH or the last turn has left."""
     def fill(wanted):
-        push = encode("LPUSH", "queue", *(b"%016d" % each for each in range(PUSHED_AT_ONCE)))
+        push = encode("LPUSH", "list", *(b"%016d" % each for each in range(PUSHED_AT_ONCE)))
         with system.client(system.leader()) as client:
-            length = client.ok("LLEN", "queue")
+            length = client.ok("LLEN", "list")
             while length < wanted + PUSHED_AT_ONCE:
                 client.send(push)
                 length = client.read()
 
     fill(POPS_PER_S_MAX * seconds * TRIAL_SHARE)
-    trial = loads.generator(commands="RPOP queue", pipeline=PIPELINE)
+    system.settle()  # A log rewrite would slow the trial, and the list would be too short.
+    trial = loads.generator(commands="RPOP list", pipeline=PIPELINE)
     rate = trial(system, system.ports("leader"), seconds * TRIAL_SHARE)["ops_per_s"]
     fill(POPS_MARGIN * max(rate, POPS_PER_S_MAX / 20) * seconds)
 
 
-def deployed_row(title, commands, before=None, **flags):
-    turn = functools.partial(sustained, before=before)
-    return sustained_row(f"{title}, pipeline {PIPELINE}",
-                         deployed.writes(turn, commands, pipeline=PIPELINE, **flags), keys=KEYS)
+def deployed_row(title, commands, before=None, names=("quorate", "replicated"), **flags):
+    """`commands` is a template of template_load.c."""
+    entries = deployed.entries(functools.partial(sustained, before=before),
+                               loads.generator(commands=commands, pipeline=PIPELINE, **flags),
+                               loads.confirmed(commands, PIPELINE, **flags))
+    return target_row(f"{title}, pipeline {PIPELINE}", entries, keys=KEYS).only(names)
 
 
 def single_servers_row(title, load, before=None):
@@ -61,10 +65,10 @@ def single_servers_row(title, load, before=None):
 
 HSET = deployed_row("HSET of five fields", f"HSET {{key}} {FIELDS}", delete_strings, keys=HASHES,
                     value_size=16)
-ZADD = deployed_row("ZADD", "ZADD scores {number} {key}", keys=mix.LARGE)
+ZADD = deployed_row("ZADD", "ZADD scores {number} {key}", names=deployed.TITLES, keys=mix.LARGE)
 SADD = deployed_row("SADD", "SADD members {key}", delete("members"), keys=ALWAYS_NEW)
-LPUSH = deployed_row("LPUSH", "LPUSH list {key}", delete("list"), keys=ALWAYS_NEW)
-RPOP = deployed_row("RPOP", "RPOP queue", fill_list)
+LPUSH = deployed_row("LPUSH", "LPUSH list {key}", delete("members", "list"), keys=ALWAYS_NEW)
+RPOP = deployed_row("RPOP", "RPOP list", fill_list)
 PFADD = single_servers_row("PFADD", loads.generator(commands="PFADD visitors {key}",
                                                     keys=ALWAYS_NEW, pipeline=PIPELINE))
 LIMITER = single_servers_row("a rate limiter's script",

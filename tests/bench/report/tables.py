@@ -28,17 +28,18 @@ def table(head, lines):
                      for line in [head, ["---"] * len(head), *lines])
 
 
-RESULT_HEAD = ["work", "medians", "result", "range of rounds"]
+RESULT_HEAD = ["work", "medians", "result", "range of rounds", "release, commit"]
 
 
 def result(each):
     if "value" not in each:
-        return [each["title"], "", "", ""]
+        return [each["title"], "", "", "", ""]
     samples, show = each["samples"], FORMATS.get(each["figure"])
     return [each["title"],
             f"{show(each['ours'])} : {show(each['theirs'])}" if "theirs" in each else "",
             f"**{number(each['value'])}**",
-            f"{number(min(samples))}-{number(max(samples))}" if len(set(samples)) > 1 else ""]
+            f"{number(min(samples))}-{number(max(samples))}" if len(set(samples)) > 1 else "",
+            each["build"]]
 
 
 def of_results(verdicts):

@@ -1,16 +1,17 @@
 """The latency of SET in an open loop, at several offered loads."""
 import dataclasses
 import functools
+import math
 
 from harness import expect
 
 from . import deployed
 from .loads import TOLERANCE
-from .turns import Row, under
+from .turns import Row, short
 
 CLIENTS = 256
 RATES = (2500, 5000, 10000, 20000, 40000)
-LENGTH = 2
+CATCH_UP_MS = 3000  # After its turn, an overloaded system gets so long for its backlog.
 
 
 def offered(rate, load, system, ports, seconds):
@@ -24,10 +25,11 @@ def row(title, kinds):
     """An entry is named after its system and its rate."""
     def at_rate(rate):
         def turn(load):
-            return under(functools.partial(offered, rate, load), length=LENGTH)
+            return short(functools.partial(offered, rate, load))
+        entries = deployed.sets(turn, kinds, turn, clients=CLIENTS, rate=rate, tolerance=math.inf,
+                                timeout_ms=CATCH_UP_MS)
         return [dataclasses.replace(entry, name=f"{entry.name}-{rate}",
-                                    title=f"{entry.title}, {rate:,}/s")
-                for entry in deployed.sets(turn, kinds, clients=CLIENTS, rate=rate, tolerance=1)]
+                                    title=f"{entry.title}, {rate:,}/s") for entry in entries]
     return Row(title, [entry for rate in RATES for entry in at_rate(rate)], rounds_max=1)
 
 

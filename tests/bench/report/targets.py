@@ -3,7 +3,8 @@ import dataclasses
 import operator
 
 from . import capacity, deployed, on_disk, rows
-from .results import in_common, median, problem, values
+from .results import build_of, in_common, median, problem, values
+from .turns import TARGET_ROUNDS
 
 ROUNDS_MIN = 5
 MEMORY_KEYS = 20000000
@@ -29,8 +30,9 @@ class Comparison:
         names = {entry.name for entry in rows.ROWS[self.row].entries}
         assert {self.ours, self.theirs} <= {"", *names}
 
-    def caveat(self, cell):
+    def caveat(self, cells):
         """What limits the worth of the figure, if anything does."""
+        cell, lengths = cells[0], [turn_s(each) for each in cells]
         count, keys = len(cell["runs"]), cell["runs"][0].get("more", {}).get("keys", MEMORY_KEYS)
         rounds = min(ROUNDS_MIN, rows.ROWS[self.row].rounds_max)
         if count < rounds:
@@ -38,8 +40,8 @@ class Comparison:
         values_mib = cell["runs"][0].get("more", {}).get("MiB of values", VALUES_MIB_MIN)
         if values_mib < VALUES_MIB_MIN:
             return f"with only {values_mib:.0f} MiB of values"
-        if rows.ROWS[self.row].is_sustained and not is_sustained(cell):
-            return f"turns shorter than {SUSTAINED_S} s"
+        if self.row in rows.TARGET_ROWS and min(lengths) < SUSTAINED_S:
+            return f"turns of {' : '.join(f'{each:g} s' for each in dict.fromkeys(lengths))}"
         if keys != MEMORY_KEYS:
             return f"with {keys:,} keys"
         if self.row == "compaction" and compaction_count(cell) < count:
@@ -55,6 +57,7 @@ class Comparison:
         cells = in_common(cells)
         if not cells[0]["runs"]:
             return {**said, "verdict": "not measured: never run together"}
+        said["build"] = ", ".join(build_of(saved[self.row]))
         said["ours"] = median(cells[0], self.figure)
         value = said["ours"] * self.scale
         samples = [each * self.scale for each in values(cells[0], self.figure)]
@@ -66,21 +69,22 @@ class Comparison:
             value /= said["theirs"]
             samples = [a / b for a, b in zip(values(cells[0], self.figure),
                                              values(cells[1], their_figure))]
-        verdict, caveat = "", self.caveat(cells[0])
+        verdict, caveat = "", self.caveat(cells)
         if self.goal:
             relation, bound = self.goal.split()
             said["is_met"] = HOLDS[relation](value, float(bound))
-            # A median that passes proves little if single rounds fail.
-            said["is_established"] = all(HOLDS[relation](each, float(bound))
-                                         for each in [value, *samples])
+            # A median that passes proves little if single rounds fail, or there is only one.
+            said["is_established"] = len(samples) >= TARGET_ROUNDS and all(
+                HOLDS[relation](each, float(bound)) for each in [value, *samples])
             verdict = ("met" if said["is_established"] else
                        "not established" if said["is_met"] else "missed")
         return {**said, "value": value, "samples": samples, "caveat": caveat,
                 "verdict": f"{verdict} ({caveat})".strip() if caveat else verdict}
 
 
-def is_sustained(cell):
-    return all(run.get("measured_us", 0) >= SUSTAINED_S * 1e6 for run in cell["runs"])
+def turn_s(cell):
+    """The length of its shortest turn."""
+    return round(min(run.get("measured_us", 0) for run in cell["runs"]) / 1e6, 1)
 
 
 def compaction_count(cell):
@@ -124,10 +128,8 @@ COMPARISONS = [
                  "separate machines", "capacity", f"{command}-{nodes}", f"{command}-3", goal,
                  "capacity")
       for command in capacity.READS for nodes, goal in ((12, "≥ 3"), (24, "≥ 5.5"))),
-    *(Comparison(f"{rows.ROWS[row].title}, one node with {memory} / one Valkey", row, name, "redis",
-                 goal if name == "quorate" else "")
-      for row, goal in (("set-1g", "≥ 0.7"), ("get-1g", "≥ 0.9"))
-      for name, memory in (("quorate", "equal memory"), ("half", "half of the host's memory"))),
+    *(Comparison(f"{rows.ROWS[row].title}, one node with equal memory / one Valkey", row, "quorate",
+                 "redis", goal) for row, goal in (("set-1g", "≥ 0.7"), ("get-1g", "≥ 0.9"))),
     *(Comparison(f"{row.title} / Kvrocks", name, "quorate", "kvrocks", "≥ 1.3")
       for name, row in on_disk.ON_DISK_ROWS.items()),
 

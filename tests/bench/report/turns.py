@@ -10,9 +10,8 @@ from .systems import Etcd, Kvrocks, Quorate, Redis
 
 TRIES = 3
 STOLEN_CPUS_MAX = 0.25
-# A sustained turn lasts so many times --seconds, and its row has at most so many rounds.
-SUSTAINED_LENGTH = 3
-SUSTAINED_ROUNDS = 3
+SUSTAINED_LENGTH, SHORT_LENGTH = 3, 0.5  # Of a turn, times --seconds.
+TARGET_ROUNDS = 2  # At most so many in one run of a section with targets. Runs are pooled.
 
 # A kind of system is called with the number of keys and the size of values.
 QUORATE_3 = functools.partial(Quorate, 3)
@@ -97,8 +96,8 @@ def counted_load(system, load, at, seconds, is_sustained):
 
 def steady_load(system, load, at, seconds, before=None, is_sustained=False):
     """As counted_load, but repeated when a leader moved: clients were then at a follower. A turn
-    that the hypervisor disturbed is repeated too, but the last try counts. Each try follows
-    before(system, seconds), which is not measured."""
+    that the hypervisor disturbed is repeated too, unless it is sustained, but the last try counts.
+    Each try follows before(system, seconds), which is not measured."""
     for repeats in range(TRIES):
         if before:
             before(system, seconds)
@@ -109,8 +108,8 @@ def steady_load(system, load, at, seconds, before=None, is_sustained=False):
             if system.leaders() == leaders:
                 raise
         else:
-            is_quiet = run["stolen_cpus"] <= STOLEN_CPUS_MAX
-            if system.leaders() == leaders and (is_quiet or repeats == TRIES - 1):
+            is_last = is_sustained or run["stolen_cpus"] <= STOLEN_CPUS_MAX or repeats == TRIES - 1
+            if system.leaders() == leaders and is_last:
                 return {**run, "repeats": repeats}
     raise AssertionError(f"leaders moved in each of {TRIES} tries")
 
@@ -119,6 +118,9 @@ def under(load, at="leader", length=1.0, before=None):
     """The turn of an entry: `load` at the leader, a follower or all nodes, for that share of
     --seconds."""
     return lambda system, options: steady_load(system, load, at, length * options.seconds, before)
+
+
+short = functools.partial(under, length=SHORT_LENGTH)
 
 
 def sustained(load, at="leader", before=None):
@@ -134,7 +136,6 @@ class Row:
     value_size: int = 128
     keys: int = 0  # 0: as --keys, or fewer of large values.
     keys_factor: float = 0  # If not 0: so many times --keys, whatever the size of values.
-    is_sustained: bool = False
     turns_per_round: int = 1
     rounds_max: int = 1000
 
@@ -169,8 +170,7 @@ class Row:
         return {entry.name: {"title": entry.title, **cells[entry.name]} for entry in self.entries}
 
 
-def sustained_row(title, entries, **more):
-    return Row(title, entries, is_sustained=True, rounds_max=SUSTAINED_ROUNDS, **more)
+target_row = functools.partial(Row, rounds_max=TARGET_ROUNDS)
 
 
 def measure_rows(rows, options):
