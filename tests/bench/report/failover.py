@@ -17,12 +17,15 @@ import probes
 from generator import Load
 from harness import expect, wait_until
 
-from .turns import ETCD_3, QUORATE_3, TRIES, Entry, Row
+from .systems import Quorate
+from .turns import ETCD_3, TRIES, Entry, Row
 
 KILLS_PER_ROUND = 3
 RATE = 2000
 TRY_S = 0.05
 GAP_LIMIT_S = 30
+# A cluster of its own: other rows with 1,000 keys delete the one that a restart is tested with.
+QUORATE_3 = functools.partial(Quorate, 3)
 
 
 def next_write(system, nodes):
