@@ -1,5 +1,6 @@
 #include "node/leaderless/expired_values.h"
 
+#include "base/err.h"
 #include "base/min_max.h"
 #include "db/machine/versions.h"
 #include "node/context/context.h"
@@ -44,10 +45,13 @@ static size_t string_of(const struct leaderless_record *record, struct version *
     return first.text.size;
 }
 
-/* False if it cannot be logged now. */
-static bool write_copy(struct leaderless_replica *replica, struct bytes key, struct version version)
+/* `version` is that of the string in `expired`. False if the copy cannot be logged now. */
+static bool write_copy(struct leaderless_replica *replica,
+                       const struct leaderless_record *expired,
+                       struct version version)
 {
     struct leaderless_shards *shards = replica->shards;
+    const struct bytes key = expired->key;
     const size_t most = LEADERLESS_RECORD_HEAD_MAX + key.size;
     const hlc_time after = max_u64(max_u64(version.dot.hlc, version.expires), replica->since);
     hlc_time time = 0;
@@ -57,7 +61,13 @@ static bool write_copy(struct leaderless_replica *replica, struct bytes key, str
     }
     version.stamp = version_stamp(&version);
     version.dot = (struct dot){time, shards->ctx->self};
-    const struct leaderless_record record = {.version = version, .key = key};
+    struct leaderless_record record = {.version = version, .key = key};
+    /* A reader that finds the key expired depends on what the string's writer had seen. */
+    if (expired->has_deps) {
+        record.deps = expired->deps;
+        token_settle(&record.deps, shards->stable.time);
+        record.has_deps = token_is_kept(&record.deps, shards->stable.time);
+    }
     struct buf *scratch = &shards->ctx->scratch;
     buf_clear(scratch);
     struct writer w = writer_of(buf_reserve(scratch, most), most);
@@ -66,6 +76,7 @@ static bool write_copy(struct leaderless_replica *replica, struct bytes key, str
     struct payload *payload = payload_new(writer_size(&w));
     memcpy(payload->data, w.start, payload->size);
     leaderless_log_own_write(replica, payload, time, NULL);
+    replica->newest_empty_copy = time;
     return true;
 }
 
@@ -81,7 +92,7 @@ static bool visit(void *context, const struct leaderless_record *record)
     struct version version;
     const bool is_due = string_of(record, &version) >= VALUE_SIZE_MIN && version.expires != 0 &&
                         version.expires <= batch->until;
-    return !is_due || write_copy(batch->replica, record->key, version);
+    return !is_due || write_copy(batch->replica, record, version);
 }
 
 static bool is_space_short(const struct groups *groups)
@@ -124,4 +135,20 @@ hlc_time expired_values_emptied_at(const struct leaderless_record *record)
     const bool is_empty = string_of(record, &version) == 0;
     return is_empty && version.stamp.hlc != 0 && version.expires < version.dot.hlc ? version.expires
                                                                                    : 0;
+}
+
+bool expired_values_is_empty_copy(struct bytes encoded)
+{
+    struct leaderless_record record;
+    return !leaderless_record_merges(encoded) &&
+           leaderless_record_decode(encoded, &record) == Q_OK &&
+           expired_values_emptied_at(&record) != 0;
+}
+
+void expired_values_recover(struct leaderless_replica *replica, struct bytes encoded)
+{
+    const struct dot dot = leaderless_record_dot(encoded);
+    if (dot.origin == replica->ctx->self && expired_values_is_empty_copy(encoded)) {
+        replica->newest_empty_copy = dot.hlc;
+    }
 }

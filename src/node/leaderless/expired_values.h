@@ -16,5 +16,9 @@ void expired_values_tick(struct leaderless_replica *replica);
 /* If the record's string is a copy that was written after its expiry: that expiry; otherwise 0. The
  * string has expired whatever the reader's clock says. */
 hlc_time expired_values_emptied_at(const struct leaderless_record *record);
+/* Whether an encoded write is an empty copy. */
+bool expired_values_is_empty_copy(struct bytes encoded);
+/* Call for each write that the log replays, in order. */
+void expired_values_recover(struct leaderless_replica *replica, struct bytes encoded);
 
 #endif

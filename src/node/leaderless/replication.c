@@ -7,6 +7,7 @@
 #include "node/context/context.h"
 #include "node/context/log_memory.h"
 #include "node/leaderless/clock_driver.h"
+#include "node/leaderless/expired_values.h"
 #include "node/leaderless/merging.h"
 #include "node/leaderless/moves/life_driver.h"
 #include "node/leaderless/moves/predecessor.h"
@@ -335,7 +336,9 @@ static void say_stable(struct leaderless_shards *shards, node_id to)
 
 /* With merged values, a time is reported only when the peers have what this replica wrote before it
  * had everything up to that time. Otherwise a deleted counter could be forgotten while a concurrent
- * increment, which carries the whole sum, is in flight; or a checkpoint while a cover is. */
+ * increment, which carries the whole sum, is in flight; or a checkpoint while a cover is.
+ * The same holds while an empty copy is in flight: it must meet the tombstone of a later deletion,
+ * or the increments after that deletion would expire with it. */
 static hlc_time hold_back(struct leaderless_replica *replica, hlc_time low)
 {
     const struct leaderless *core = &replica->core;
@@ -344,7 +347,8 @@ static hlc_time hold_back(struct leaderless_replica *replica, hlc_time low)
     for (size_t i = 0; i < core->peer_count; i++) {
         delivered = core->peers[i].has < delivered ? core->peers[i].has : delivered;
     }
-    if (written <= delivered || !merging_is_used(replica)) {
+    const bool must_wait = merging_is_used(replica) || replica->newest_empty_copy > delivered;
+    if (written <= delivered || !must_wait) {
         replica->low = (struct leaderless_replica_low){.reported = low, .next = low};
     } else if (replica->low.next_after <= delivered) {
         replica->low = (struct leaderless_replica_low){replica->low.next, low, written};
@@ -459,7 +463,8 @@ static bool has_space_for(struct leaderless_replica *replica,
     bool frees = true;
     for (size_t i = 0; i < count; i++) {
         size += operations[i].payload.size;
-        frees = frees && leaderless_record_is_tombstone(operations[i].payload);
+        frees = frees && (leaderless_record_is_tombstone(operations[i].payload) ||
+                          expired_values_is_empty_copy(operations[i].payload));
     }
     return disk_intake_takes(replica->shards->groups, replica->group,
                              frees ? INTAKE_FREEING : INTAKE_BACKLOG, size);

@@ -8,13 +8,16 @@
 #include "node/context/change_page.h"
 #include "node/leaderless/conflicts.h"
 #include "node/leaderless/shards.h"
+#include "node/links/peers.h"
 #include "node/raft/groups.h"
 
 #define VALUE_SIZE 1000
 #define TTL_MS     3000
 #define FREED_MS   (TTL_MS + 8000)
+#define RESERVE    ((uint64_t)4 << 20)
+#define FLOOR      ((uint64_t)2 << 20)
 
-static struct fake_disk disk;
+static struct fake_disk disks[WORLD_NODES_MAX + 1];
 
 static void set_with_ttl(node_id at, enum level level, const char *key, int64_t ttl_ms)
 {
@@ -34,7 +37,9 @@ static void set_with_ttl(node_id at, enum level level, const char *key, int64_t 
 
 static bool stores_value(node_id at, const char *key)
 {
-    struct machine *machine = &groups_leaderless(loose_node(at)->groups, loose_shard())->machine;
+    const struct node *node = loose_node(at);
+    const group_id shard = node_group_of_key(node->ctx, loose, bytes_of_text(key));
+    struct machine *machine = &groups_leaderless(node->groups, shard)->machine;
     struct stored_version stored;
     REQUIRE(stored_read(machine, bytes_of_text(key), &stored) == Q_OK);
     const bool stores = stored.record.value.size >= VALUE_SIZE;
@@ -42,11 +47,16 @@ static bool stores_value(node_id at, const char *key)
     return stores;
 }
 
+static void set_free_space(node_id at, uint64_t size)
+{
+    disks[at] = (struct fake_disk){.usage = {.free = size, .reserve = RESERVE, .floor = FLOOR}};
+    const struct disk_probe probe = fake_disk_probe(&disks[at]);
+    node_watch_disk(loose_node(at)->groups, &probe);
+}
+
 static void fall_below_reserve(node_id at)
 {
-    disk = (struct fake_disk){.usage = {.free = 3 << 20, .reserve = 4 << 20, .floor = 2 << 20}};
-    const struct disk_probe probe = fake_disk_probe(&disk);
-    node_watch_disk(loose_node(at)->groups, &probe);
+    set_free_space(at, (RESERVE + FLOOR) / 2);
 }
 
 static struct change_page read_feed(node_id at, struct change_page before)
@@ -127,6 +137,99 @@ TEST(a_concurrent_increment_still_expires_with_a_value_that_was_freed)
     loose_close();
 }
 
+TEST(a_reader_of_a_freed_value_depends_on_what_its_writer_had_seen)
+{
+    loose_open(3, 3, 1);
+    loose_cut_off(3, true);
+    struct token writer = {0};
+    answer.request.token = &writer;
+    loose_set(2, LEVEL_CAUSAL, "cause", "1");
+    const struct dot cause = answer.request.version;
+    set_with_ttl(1, LEVEL_CAUSAL, "k", TTL_MS);
+    fall_below_reserve(1);
+    root_run_for(&world, FREED_MS);
+    EXPECT(cause.origin == 2 && !stores_value(1, "k"));
+    struct token reader = {0};
+    answer.request.token = &reader;
+    EXPECT(loose_holds(1, LEVEL_CAUSAL, "k", NULL));
+    EXPECT(token_has(&reader, loose_shard(), cause));
+    loose_close();
+}
+
+TEST(empty_copies_do_not_block_deletions_between_full_replicas)
+{
+    loose_open(3, 3, 1);
+    set_with_ttl(1, LEVEL_ALL, "k", TTL_MS);
+    loose_set(1, LEVEL_ALL, "k2", "lasting");
+    loose_cut_off(3, true);
+    set_free_space(1, FLOOR / 2);
+    set_free_space(2, FLOOR / 2);
+    root_run_for(&world, FREED_MS);
+    EXPECT(!stores_value(1, "k") && !stores_value(2, "k"));
+    EXPECT(loose_run(1, OP_DEL, LEVEL_QUORUM, "k2", NULL)->kind == REPLY_INTEGER);
+    loose_close();
+}
+
+/* Node 3 hears the reports of node 1 meanwhile, but takes none of its writes. */
+static void run_with_stream_delayed(uint64_t ms)
+{
+    const struct node *node = loose_node(3);
+    for (uint64_t i = 0; i < ms; i++) {
+        leaderless_ignore_peer_until(links_peer(node->links, 1), node->ctx->now_ms + 10);
+        root_step(&world);
+    }
+}
+
+/* Node 1 misses a deletion, and writes a copy that reaches node 3 late. Had node 3 purged the
+ * tombstone by then, it would store the copy, and the later increment would expire with it. */
+static void expect_increment_kept(void **state_, bool restarts)
+{
+    loose_open(3, 3, 1);
+    set_with_ttl(1, LEVEL_ALL, "counter", TTL_MS);
+    world.cut[2][1] = true;
+    world.cut[3][1] = true;
+    REQUIRE(loose_run(3, OP_DEL, LEVEL_ONE, "counter", NULL)->integer == 1);
+    loose_set(1, LEVEL_ONE, "k", "makes node 1 send heartbeats");
+    root_run_for(&world, 1000);
+    loose_cut_off(2, true);
+    const struct bytes key = bytes_of_text("counter");
+    const struct request increment = {.op = OP_INCRBY,
+                                      .keyspace = loose,
+                                      .level = LEVEL_ONE,
+                                      .a = 7,
+                                      .args = &key,
+                                      .arg_count = 1};
+    answer_ask(&world, 2, &answer, increment, 1000);
+    answer_wait(&world, &answer);
+    REQUIRE(answer.item.integer == 7);
+    fall_below_reserve(1);
+    run_with_stream_delayed(FREED_MS);
+    REQUIRE(!stores_value(1, "counter"));
+    if (restarts) {
+        world_crash(&world, 1, SIZE_MAX);
+        root_start(&world, 1);
+    }
+    world_cut(&world, 1, 3, false);
+    run_with_stream_delayed(8000);
+    root_run_for(&world, 5000);
+    loose_cut_off(2, false);
+    root_run_for(&world, 5000);
+    for (node_id at = 1; at <= 3; at++) {
+        EXPECT(loose_holds(at, LEVEL_ONE, "counter", "7"));
+    }
+    loose_close();
+}
+
+TEST(a_late_copy_does_not_hide_an_increment_that_followed_a_deletion)
+{
+    expect_increment_kept(state_, false);
+}
+
+TEST(a_late_copy_hides_no_increment_after_a_restart_of_its_writer)
+{
+    expect_increment_kept(state_, true);
+}
+
 static void stay_at_version_4(const struct world_place *place, struct node_options *options)
 {
     (void)place;
@@ -147,4 +250,8 @@ TEST(no_value_is_freed_before_cluster_version_5)
 TEST_MAIN(CASE(an_expired_value_is_freed_and_a_later_write_on_another_replica_survives),
           CASE(expired_values_are_freed_in_a_shard_with_a_set_too),
           CASE(a_concurrent_increment_still_expires_with_a_value_that_was_freed),
+          CASE(a_reader_of_a_freed_value_depends_on_what_its_writer_had_seen),
+          CASE(empty_copies_do_not_block_deletions_between_full_replicas),
+          CASE(a_late_copy_does_not_hide_an_increment_that_followed_a_deletion),
+          CASE(a_late_copy_hides_no_increment_after_a_restart_of_its_writer),
           CASE(no_value_is_freed_before_cluster_version_5))
