@@ -72,12 +72,14 @@ static uint64_t row_bytes(const struct level0_memory *memory, uint64_t files)
     for (size_t i = 0; i < files && i < LEVEL0_REMEMBERED_FILES; i++) {
         sum += memory->largest[i];
     }
+    sum *= memory->readahead > 0 ? 2 : 1;
     return files > LEVEL0_REMEMBERED_FILES ? sum * files / LEVEL0_REMEMBERED_FILES : sum;
 }
 
 uint64_t rocks_level0_compaction_bytes(const struct level0_memory *memory, uint64_t files)
 {
-    return row_bytes(memory, files) + files * INPUT_FILE_BYTES + OUTPUT_BYTES;
+    return row_bytes(memory, files) + files * INPUT_FILE_BYTES + OUTPUT_BYTES +
+           (files + 1) * memory->readahead; /* One is for the level below. */
 }
 
 static bool reaches_limit(const struct level0_memory *memory, uint64_t files)

@@ -27,6 +27,7 @@ enum compaction_backlog rocks_level0_backlog(rocksdb_t *db,
 struct level0_memory {
     uint64_t limit;                            /* For these rows, in bytes; 0 = none. */
     uint64_t largest[LEVEL0_REMEMBERED_FILES]; /* Rows of the last files, newest first; or 0. */
+    uint64_t readahead; /* Size of each input file's buffer, which holds its block again; or 0. */
 };
 void rocks_level0_note_file(struct level0_memory *memory, uint64_t largest_row);
 /* About how many bytes a compaction of the last `files` holds before it has written a row. */

@@ -44,6 +44,9 @@
 #define CROWDED_WAIT_MS 10000
 /* The estimate for a compaction of files whose rows are not known. */
 #define UNKNOWN_BYTES (UINT64_MAX / 2)
+/* With readahead a compaction holds its input rows twice. It is left off under a lower memory limit
+ * for those, which fewer than eight files of the largest values would reach. */
+#define READAHEAD_ROWS_MIN ((uint64_t)256 * 1024 * 1024)
 
 /* What the loader knows about level 0. */
 struct level0_view {
@@ -55,9 +58,11 @@ struct level0_view {
 };
 
 struct rocks_loader {
-    const rocksdb_options_t *options;
-    rocksdb_options_t *plain_options; /* Owned: the same without compression. */
-    unsigned plain_left;              /* Files that are still to be written with those. */
+    rocksdb_options_t *large_options; /* Owned. For files with more than small_rows_max rows. */
+    rocksdb_options_t *small_options; /* Owned. For the others. */
+    size_t small_rows_max;
+    int compression;     /* The database's. */
+    unsigned plain_left; /* Files that are still to be written without it. */
     const struct flush_urgency *urgency;
     struct rocks_pace pace;
     struct paced_job compaction; /* One compaction runs at a time. */
@@ -310,8 +315,11 @@ static char *write_file(struct flush *flush,
 {
     struct rocks_loader *loader = flush->loader;
     rocksdb_envoptions_t *env = rocksdb_envoptions_create();
-    rocksdb_sstfilewriter_t *file = rocksdb_sstfilewriter_create(
-        env, loader->plain_left > 0 ? loader->plain_options : loader->options);
+    rocksdb_options_t *options =
+        count <= loader->small_rows_max ? loader->small_options : loader->large_options;
+    rocksdb_options_set_compression(options, loader->plain_left > 0 ? rocksdb_no_compression
+                                                                    : loader->compression);
+    rocksdb_sstfilewriter_t *file = rocksdb_sstfilewriter_create(env, options);
     char *error = NULL;
     const uint64_t written = atomic_load(&loader->pace.written);
     const uint64_t size = size_of(operations, count);
@@ -419,9 +427,10 @@ struct rocks_loader *rocks_loader_new(const char *directory,
     const size_t path_size = strlen(directory) + sizeof FILE_NAME;
     struct rocks_loader *loader = heap_alloc(sizeof *loader + path_size);
     (void)snprintf(loader->path, path_size, "%s" FILE_NAME, directory);
-    loader->options = options;
-    loader->plain_options = rocksdb_options_create_copy(options);
-    rocksdb_options_set_compression(loader->plain_options, rocksdb_no_compression);
+    loader->large_options = rocksdb_options_create_copy(options);
+    loader->small_options = rocks_options_with_whole_filter(options);
+    loader->small_rows_max = rocks_whole_filter_rows_max(settings->cache_size);
+    loader->compression = rocksdb_options_get_compression(options);
     loader->urgency = settings->urgency;
     loader->pace.process_reasons = settings->process_reasons;
     Q_CHECK(pthread_mutex_init(&loader->lock, NULL) == 0);
@@ -432,6 +441,9 @@ struct rocks_loader *rocks_loader_new(const char *directory,
     if (settings->is_scratch) {
         rocks_options_set_scratch(options);
         return loader;
+    }
+    if (settings->level0_rows_max == 0 || settings->level0_rows_max >= READAHEAD_ROWS_MIN) {
+        loader->level0.memory.readahead = rocks_options_set_readahead(options);
     }
     rocksdb_compactionfilterfactory_t *factory =
         rocksdb_compactionfilterfactory_create(loader, factory_gone, begin_compaction, filter_name);
@@ -447,7 +459,8 @@ void rocks_loader_note_open(struct rocks_loader *loader, rocksdb_t *db)
 void rocks_loader_free(struct rocks_loader *loader)
 {
     if (loader != NULL) {
-        rocksdb_options_destroy(loader->plain_options);
+        rocksdb_options_destroy(loader->large_options);
+        rocksdb_options_destroy(loader->small_options);
         rocks_pace_deinit(&loader->pace);
         Q_CHECK(pthread_mutex_destroy(&loader->lock) == 0);
         compaction_gate_deinit(&loader->gate);

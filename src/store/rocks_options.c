@@ -18,6 +18,9 @@
 /* The newest table format that RocksDB 7.8 reads. Data must open with every supported version of
  * the library, and version 9 would write format 6. */
 #define TABLE_FORMAT_VERSION 5
+/* A whole filter takes at most this part of the cache, which has up to 64 shards. */
+#define WHOLE_FILTER_PART 256
+#define READAHEAD_SIZE    ((size_t)128 * 1024)
 
 /* For options that the C API sets only from text. */
 static void set_from_text(rocksdb_options_t *options, const char *text)
@@ -36,6 +39,19 @@ static void set_block_cache(rocksdb_options_t *options, size_t size)
         text, sizeof text,
         "block_based_table_factory={block_cache={capacity=%zu;high_pri_pool_ratio=0.875}}", size);
     set_from_text(options, text);
+}
+
+/* The caller owns the result. Its filters are not partitioned. */
+static rocksdb_block_based_table_options_t *new_table_format(void)
+{
+    rocksdb_block_based_table_options_t *table = rocksdb_block_based_options_create();
+    rocksdb_block_based_options_set_format_version(table, TABLE_FORMAT_VERSION);
+    rocksdb_block_based_options_set_filter_policy(
+        table, rocksdb_filterpolicy_create_bloom_full(BLOOM_BITS));
+    rocksdb_block_based_options_set_index_type(
+        table, rocksdb_block_based_table_index_type_two_level_index_search);
+    rocksdb_block_based_options_set_index_block_restart_interval(table, INDEX_RESTART_INTERVAL);
+    return table;
 }
 
 rocksdb_options_t *rocks_options_new(size_t cache_size)
@@ -68,17 +84,11 @@ rocksdb_options_t *rocks_options_new(size_t cache_size)
     rocksdb_options_set_info_log_level(options, 2); /* Warnings. */
     rocksdb_options_set_stats_dump_period_sec(options, 0);
 
-    rocksdb_block_based_table_options_t *table = rocksdb_block_based_options_create();
-    rocksdb_block_based_options_set_format_version(table, TABLE_FORMAT_VERSION);
-    rocksdb_block_based_options_set_filter_policy(
-        table, rocksdb_filterpolicy_create_bloom_full(BLOOM_BITS));
+    rocksdb_block_based_table_options_t *table = new_table_format();
     /* Index and filter blocks count against the cache: memory stays bounded. They are in parts,
      * because the filter of a large file is larger than a shard of the cache: it would never be
      * kept, and read as a whole for each key. */
     rocksdb_block_based_options_set_cache_index_and_filter_blocks(table, 1);
-    rocksdb_block_based_options_set_index_type(
-        table, rocksdb_block_based_table_index_type_two_level_index_search);
-    rocksdb_block_based_options_set_index_block_restart_interval(table, INDEX_RESTART_INTERVAL);
     rocksdb_block_based_options_set_partition_filters(table, 1);
     rocksdb_block_based_options_set_pin_l0_filter_and_index_blocks_in_cache(table, 1);
     rocksdb_options_set_block_based_table_factory(options, table);
@@ -94,4 +104,29 @@ void rocks_options_set_scratch(rocksdb_options_t *options)
     /* Replaced files go at once, which bounds the space. */
     rocksdb_options_set_avoid_unnecessary_blocking_io(options, 0);
     rocksdb_options_set_bytes_per_sync(options, 0);
+}
+
+rocksdb_options_t *rocks_options_with_whole_filter(rocksdb_options_t *options)
+{
+    rocksdb_options_t *copy = rocksdb_options_create_copy(options);
+    rocksdb_block_based_table_options_t *table = new_table_format();
+    rocksdb_block_based_options_set_no_block_cache(table, 1);
+    rocksdb_options_set_block_based_table_factory(copy, table);
+    rocksdb_block_based_options_destroy(table);
+    return copy;
+}
+
+size_t rocks_whole_filter_rows_max(size_t cache_size)
+{
+    return cache_size / WHOLE_FILTER_PART * 8 / BLOOM_BITS;
+}
+
+size_t rocks_options_set_readahead(rocksdb_options_t *options)
+{
+    /* RocksDB 9 has it on by default, and reads into the kernel's page cache. */
+    if (rocksdb_options_get_compaction_readahead_size(options) > 0) {
+        return 0;
+    }
+    rocksdb_options_compaction_readahead_size(options, READAHEAD_SIZE);
+    return READAHEAD_SIZE;
 }

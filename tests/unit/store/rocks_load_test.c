@@ -6,6 +6,7 @@
 #include "store/rocks_load.h"
 #include "store/rocks_options.h"
 
+#include <glob.h>
 #include <unistd.h>
 
 #define PATIENT_MS 60000
@@ -36,6 +37,8 @@ static void forget(void *context)
 #define MIB      ((uint64_t)1024 * 1024)
 #define KEY_SIZE (MIB / 16)
 
+static const struct flush_urgency URGENT = {.is_urgent = true};
+
 struct scene {
     struct temporary_directory directory;
     rocksdb_options_t *options;
@@ -47,8 +50,7 @@ struct scene {
  * compacts only when it is told to. */
 static void scene_open_with(struct scene *scene, const struct rocks_settings *settings, bool holds)
 {
-    scene->options = rocksdb_options_create();
-    rocksdb_options_set_create_if_missing(scene->options, 1);
+    scene->options = rocks_options_new(MIB);
     rocksdb_options_set_disable_auto_compactions(scene->options, !holds);
     scene->loader = rocks_loader_new(scene->directory.path, scene->options, settings);
     if (holds) {
@@ -64,8 +66,8 @@ static void scene_open_with(struct scene *scene, const struct rocks_settings *se
 
 static void scene_open(struct scene *scene)
 {
-    static const struct flush_urgency URGENT = {.is_urgent = true};
-    scene_open_with(scene, &(struct rocks_settings){.urgency = &URGENT}, false);
+    scene_open_with(
+        scene, &(struct rocks_settings){.urgency = &URGENT, .level0_rows_max = 255 * MIB}, false);
 }
 
 static void scene_close(struct scene *scene)
@@ -177,7 +179,75 @@ TEST(a_compaction_is_large_while_level_0_has_files_that_the_loader_has_not_writt
     temporary_directory_remove(&scene.directory);
 }
 
-TEST_MAIN(CASE(a_flush_that_blocks_the_event_loop_waits_only_briefly_for_a_crowded_level_0),
+TEST(compactions_read_ahead_only_with_much_memory_and_count_their_buffers)
+{
+    rocksdb_options_t *defaults = rocksdb_options_create();
+    const bool needs_buffers = rocksdb_options_get_compaction_readahead_size(defaults) == 0;
+    rocksdb_options_destroy(defaults);
+    static const uint64_t LIMITS[] = {256 * MIB - 1, 256 * MIB, 0};
+    uint64_t estimates[3];
+    for (size_t i = 0; i < 3; i++) {
+        struct scene scene;
+        temporary_directory_make(&scene.directory);
+        scene_open_with(&scene,
+                        &(struct rocks_settings){.urgency = &URGENT, .level0_rows_max = LIMITS[i]},
+                        false);
+        EXPECT((rocksdb_options_get_compaction_readahead_size(scene.options) == 0) ==
+               (needs_buffers && i == 0));
+        fill_level_0(&scene, 4);
+        estimates[i] = estimate_of_compaction(&scene);
+        scene_close(&scene);
+        temporary_directory_remove(&scene.directory);
+    }
+    const uint64_t buffers = needs_buffers ? 4 * (KEY_SIZE + 1) + 5 * (MIB / 8) : 0;
+    EXPECT(estimates[1] == estimates[0] + buffers && estimates[2] == estimates[1]);
+}
+
+/* Whether the newest table file names a whole filter, and not a partitioned one. */
+static bool has_whole_filter(const struct scene *scene)
+{
+    char pattern[sizeof scene->directory.path + 8];
+    (void)snprintf(pattern, sizeof pattern, "%s/*.sst", scene->directory.path);
+    glob_t paths;
+    REQUIRE(glob(pattern, 0, NULL, &paths) == 0);
+    FILE *file = fopen(paths.gl_pathv[paths.gl_pathc - 1], "rb");
+    globfree(&paths);
+    REQUIRE(file != NULL);
+    static char contents[MIB / 16];
+    const size_t size = fread(contents, 1, sizeof contents, file);
+    REQUIRE(fclose(file) == 0 && size < sizeof contents);
+    const bool is_whole = memmem(contents, size, "fullfilter.", 11) != NULL;
+    REQUIRE(is_whole != (memmem(contents, size, "partitionedfilter.", 18) != NULL));
+    return is_whole;
+}
+
+TEST(only_a_flush_whose_filter_is_small_for_the_cache_writes_it_whole)
+{
+    enum { ROWS_MAX = 200 };
+    uint8_t keys[ROWS_MAX + 1];
+    struct engine_operation rows[ROWS_MAX + 1];
+    for (size_t i = 0; i <= ROWS_MAX; i++) {
+        keys[i] = (uint8_t)i;
+        rows[i] = (struct engine_operation){
+            .kind = ENGINE_PUT, .key = bytes_of(&keys[i], 1), .value = bytes_of("v", 1)};
+    }
+    struct scene scene;
+    temporary_directory_make(&scene.directory);
+    scene_open_with(&scene, &(struct rocks_settings){.urgency = &URGENT, .cache_size = 64000},
+                    false);
+    REQUIRE(rocks_load(scene.loader, scene.db, rows, ROWS_MAX + 1) == NULL);
+    EXPECT(!has_whole_filter(&scene));
+    REQUIRE(rocks_load(scene.loader, scene.db, rows, ROWS_MAX) == NULL);
+    EXPECT(has_whole_filter(&scene));
+    rocksdb_compact_range(scene.db, NULL, 0, NULL, 0);
+    EXPECT(!has_whole_filter(&scene));
+    scene_close(&scene);
+    temporary_directory_remove(&scene.directory);
+}
+
+TEST_MAIN(CASE(compactions_read_ahead_only_with_much_memory_and_count_their_buffers),
+          CASE(only_a_flush_whose_filter_is_small_for_the_cache_writes_it_whole),
+          CASE(a_flush_that_blocks_the_event_loop_waits_only_briefly_for_a_crowded_level_0),
           CASE(compactions_are_urgent_only_until_their_backlog_is_gone),
           CASE(the_estimate_of_a_compaction_counts_the_keys_of_all_files_and_its_output),
           CASE(a_compaction_is_large_while_level_0_has_files_that_the_loader_has_not_written))
