@@ -17,6 +17,7 @@ import json
 import os
 import pathlib
 import random
+import re
 import shutil
 import signal
 import socket
@@ -92,6 +93,7 @@ def main():
     for number, (sentence, function) in enumerate(chosen, 1):
         began = time.monotonic()
         random.seed(f"{SEED} {sentence}")
+        earlier = len(_processes)
         try:
             function()
             _expect_no_crash()
@@ -102,11 +104,23 @@ def main():
             failed += 1
             report(f"not ok {number} - {sentence}")
             note(traceback.format_exc())
+            _note_warnings(_processes[earlier:][-5:])
         took = time.monotonic() - began
         if took > 5:
             note(f"{took:.1f} s")
     _stop_everything()
     sys.exit(1 if failed else 0)
+
+
+def _note_warnings(processes):
+    """The logs are deleted at the end, and may hold the cause of a failure: a crash, for one."""
+    for process in processes:
+        lines = [line[:200] for path in process.logs() if path.exists()
+                 for line in path.read_text(errors="replace").splitlines()
+                 if re.search("level=(warn|error)|check failed|Sanitizer:", line)]
+        status = process.child.poll()
+        if lines or status not in (None, 0, -signal.SIGKILL):
+            note("\n".join([f"{process.err_path.stem}, exit status {status}:", *lines[-8:]]))
 
 
 def _expect_no_crash():
