@@ -1,8 +1,10 @@
 #include "sim/fault/large_reads.h"
 
 #include "base/err.h"
+#include "base/ledger.h"
 #include "base/os/heap.h"
 #include "db/reply.h"
+#include "node/context/context.h"
 #include "node/links/pieces.h"
 #include "node/node_status.h"
 #include "node/router/map_change.h"
@@ -18,6 +20,8 @@
 #define STALL_MS    1000 /* Longer than an election timeout. */
 #define SETTLE_MS   3000
 #define PATIENCE_MS 120000
+/* Each node's limit for a command. A reply needs more than a quarter of it. */
+#define MEMORY_MAX (7 * VALUE_SIZE)
 
 struct call {
     struct node_request request;
@@ -37,7 +41,9 @@ struct scenario {
     uint64_t delay_ms;         /* Of every message. */
     uint64_t stalled_until_ms; /* Nothing reaches the outsider before. */
     struct cluster_shard shard;
-    node_id outsider; /* The node without a replica. */
+    node_id outsider;            /* The node without a replica. */
+    struct memory_ledger ledger; /* Of the outsider. */
+    size_t queue_sizes[NODES + 1];
     bool is_leaderless;
 };
 
@@ -183,8 +189,8 @@ static void fill(struct scenario *scenario)
     for (node_id id = 1; id <= NODES; id++) {
         struct links *links = ward_node(&scenario->ward, id)->links;
         pieces_set_limit(links, FRAME_SIZE);
-        pieces_set_frame_limit(links, FRAME_SIZE,
-                               prng_between(&scenario->prng, 1, KEYS) * VALUE_SIZE);
+        scenario->queue_sizes[id] = prng_between(&scenario->prng, 1, KEYS) * VALUE_SIZE;
+        pieces_set_frame_limit(links, FRAME_SIZE, scenario->queue_sizes[id]);
         if (!cluster_members_have(&scenario->shard.replicas, id)) {
             scenario->outsider = id;
         }
@@ -240,6 +246,53 @@ static void read_while_link_breaks(struct scenario *scenario)
     run_for(scenario, SETTLE_MS);
 }
 
+static void set_frame_size(struct scenario *scenario, size_t size)
+{
+    for (node_id id = 1; id <= NODES; id++) {
+        pieces_set_frame_limit(ward_node(&scenario->ward, id)->links, size,
+                               scenario->queue_sizes[id]);
+    }
+}
+
+static void keep_accounts(void *context)
+{
+    (void)context;
+}
+
+static size_t outsiders_incoming_size(const struct scenario *scenario)
+{
+    size_t size = 0;
+    for (node_id id = 1; id <= NODES; id++) {
+        size += pieces_incoming(ward_node(&scenario->ward, scenario->outsider)->links, id).size;
+    }
+    return size;
+}
+
+/* The reply fits a frame. A compaction holds the outsider's memory, for longer than a request's
+ * timeout in some seeds. */
+static void read_without_memory(struct scenario *scenario)
+{
+    struct memory_ledger *ledger = &scenario->ledger;
+    scenario->stage = "without memory";
+    set_frame_size(scenario, 2 * VALUE_SIZE);
+    ledger_open(ledger, 2 * MEMORY_MAX, MEMORY_MAX, (struct ledger_host){.sync = keep_accounts});
+    ledger->accounts[LEDGER_COMPACTION].used = ledger->capacity;
+    ward_node(&scenario->ward, scenario->outsider)->ctx->ledger = ledger;
+    submit(scenario, scenario->outsider, OP_GET, 0);
+    run_for(scenario, prng_between(&scenario->prng, STALL_MS, 2 * TIMEOUT_MS));
+    if (scenario->pending_count == 0 || outsiders_incoming_size(scenario) > VALUE_SIZE / 10) {
+        violation_report(scenario->violation, CHECKER, "a reply came without a reservation");
+    }
+    const uint64_t before = count_forwards(scenario);
+    ledger->accounts[LEDGER_COMPACTION].used = 0;
+    await_answers(scenario);
+    if (count_forwards(scenario) != before || ledger->claim_count > 0) {
+        violation_report(scenario->violation, CHECKER,
+                         "a read that waited for memory was repeated, or keeps its claim");
+    }
+    set_frame_size(scenario, FRAME_SIZE);
+}
+
 static void read_while_leader_fails(struct scenario *scenario)
 {
     const node_id leader = find_leader(scenario);
@@ -251,9 +304,12 @@ static void read_while_leader_fails(struct scenario *scenario)
 
 void large_reads_run(uint64_t seed, struct violation *violation)
 {
-    static void (*const STAGES[])(struct scenario *
-                                  scenario) = {fill, read_over_slow_links, read_under_loss,
-                                               read_while_link_breaks, read_while_leader_fails};
+    static void (*const STAGES[])(struct scenario * scenario) = {fill,
+                                                                 read_over_slow_links,
+                                                                 read_under_loss,
+                                                                 read_while_link_breaks,
+                                                                 read_without_memory,
+                                                                 read_while_leader_fails};
     struct scenario *scenario = heap_alloc(sizeof *scenario);
     scenario->violation = violation;
     scenario->is_leaderless = seed % 3 == 0;
@@ -264,6 +320,7 @@ void large_reads_run(uint64_t seed, struct violation *violation)
     options.replication = NODES - 1;
     options.request_timeout_ms = TIMEOUT_MS;
     options.dead_after_ms = PATIENCE_MS;
+    options.command_memory_max = MEMORY_MAX;
     ward_init(&scenario->ward, &options, SIM_WALL_BASE_MS);
     scenario->ward.is_event_driven = true;
     ward_power_on_all(&scenario->ward, scenario->storages, &scenario->prng, violation, CHECKER);

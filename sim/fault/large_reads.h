@@ -4,6 +4,7 @@
  * - Each read gets its own value: on a slow link, under message loss, and, for Raft, when a link
  *   breaks or the leader loses power during the transfer.
  * - On a slow link a single read is forwarded only once.
+ * - A node takes no large reply before it has reserved the memory.
  */
 #ifndef Q_SIM_FAULT_LARGE_READS_H
 #define Q_SIM_FAULT_LARGE_READS_H

@@ -58,7 +58,7 @@ static bool takes_part(void *owner)
     return node_takes_part(node->groups);
 }
 
-static bool reply_advanced(void *owner, node_id from, uint64_t id, size_t reply_size)
+static enum reply_demand reply_advanced(void *owner, node_id from, uint64_t id, size_t reply_size)
 {
     struct node *node = owner;
     return large_replies_note_progress(node->router, from, id, reply_size);

@@ -19,12 +19,12 @@ struct delivered {
     uint64_t id;
 };
 
-static bool wants_even_ids(void *owner, node_id from, uint64_t id, size_t size)
+static enum reply_demand demand_by_id(void *owner, node_id from, uint64_t id, size_t size)
 {
     (void)owner;
     (void)from;
     (void)size;
-    return id % 2 == 0;
+    return (enum reply_demand)(id % (REPLY_WANTED_LATER + 1));
 }
 
 static void check_message(struct bytes message, struct bytes piece, struct delivered *last)
@@ -51,7 +51,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct delivered delivered[PEERS] = {{0}};
     struct reader r = reader_of(bytes_of(data, size));
     links->ctx->identity.incarnation = 1;
-    links->events.reply_advanced = wants_even_ids;
+    links->events.reply_advanced = demand_by_id;
     links->pieces = pieces_new();
     while (reader_left(&r) > 0 && !r.failed) {
         const node_id peer = read_u8(&r) % PEERS;

@@ -9,6 +9,9 @@
 
 #include <stdbool.h>
 
+/* What is to happen with the rest of a reply that arrives in pieces. */
+enum reply_demand { REPLY_DECLINED, REPLY_WANTED, REPLY_WANTED_LATER };
+
 struct links_events {
     /* Higher parts allocate and free their state of a peer. */
     void (*peer_added)(struct peer *peer);
@@ -23,8 +26,8 @@ struct links_events {
     void (*time_settled)(void *owner);
     /* A question: has this node passed the check that its directory is not an old copy? */
     bool (*takes_part)(void *owner);
-    /* A piece of the reply to forward `id` has arrived (pieces.h). False declines the rest. */
-    bool (*reply_advanced)(void *owner, node_id from, uint64_t id, size_t reply_size);
+    /* A piece of the reply to forward `id` has arrived (pieces.h). */
+    enum reply_demand (*reply_advanced)(void *owner, node_id from, uint64_t id, size_t reply_size);
     /* Where to append a leaderless piece of that size; NULL = it cannot be sent. */
     struct buf *(*begin_leaderless_piece)(void *owner, node_id to, size_t size);
 };

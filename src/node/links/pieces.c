@@ -22,10 +22,11 @@
 #define RESEND_MS         300
 #define RELAYED_RESEND_MS 1000 /* No echo tells whether a relayed piece is still queued. */
 #define GIVE_UP_MS        5000
+#define LATER_POLL_MS     20
 /* The receiver is given time to act on a message before a repetition is sent: 32 MB/s. */
 #define BYTES_PER_MS ((size_t)32 * 1024)
 
-enum kind { KIND_PIECE = 1, KIND_TAKEN = 2 };
+enum kind { KIND_PIECE = 1, KIND_TAKEN = 2, KIND_LATER = 3 };
 
 struct outgoing {
     struct pieces_name name;
@@ -42,6 +43,7 @@ struct lane {
     struct outgoing queue[QUEUE_COUNT_MAX];
     size_t count;
     size_t taken;              /* Of queue[0]. */
+    bool is_polling;           /* The receiver of queue[0] is waiting for memory. */
     uint64_t send_at_ms;       /* The piece behind that. */
     uint64_t sent_at_ms;       /* When that piece was last sent; 0 = never. */
     uint64_t moved_at_ms;      /* When `taken` last grew, or queue[0] became the first. */
@@ -80,6 +82,7 @@ static void drop_first(struct lane *lane, uint64_t now_ms)
     lane->count--;
     memmove(lane->queue, lane->queue + 1, lane->count * sizeof lane->queue[0]);
     lane->taken = 0;
+    lane->is_polling = false;
     lane->sent_at_ms = 0;
     lane->send_at_ms = now_ms;
     lane->moved_at_ms = now_ms;
@@ -245,7 +248,7 @@ static void send_piece(struct links *links, struct lane *lane)
     const struct outgoing *outgoing = &lane->queue[0];
     const struct bytes message = buf_bytes(&outgoing->message);
     const size_t left = message.size - lane->taken;
-    const size_t most = links->pieces->piece_size;
+    const size_t most = lane->is_polling ? 1 : links->pieces->piece_size;
     const struct bytes data = bytes_of(message.data + lane->taken, left < most ? left : most);
     const bool is_relayed = outgoing->path.via != NODE_NONE;
     if (!is_relayed && !resend_admit(links, lane->peer, lane->sent_at_ms, data.size)) {
@@ -264,10 +267,8 @@ static void send_piece(struct links *links, struct lane *lane)
     }
 }
 
-static void note_taken(const struct node_context *ctx,
-                       struct lane *lane,
-                       uint64_t id,
-                       uint64_t offset)
+static void note_taken(
+    const struct node_context *ctx, struct lane *lane, enum kind kind, uint64_t id, uint64_t offset)
 {
     const struct outgoing *outgoing = &lane->queue[0];
     if (lane->count == 0 || outgoing->id != id || offset <= lane->taken) {
@@ -280,8 +281,9 @@ static void note_taken(const struct node_context *ctx,
         return;
     }
     lane->taken = offset;
+    lane->is_polling = kind == KIND_LATER;
     lane->sent_at_ms = 0;
-    lane->send_at_ms = ctx->now_ms;
+    lane->send_at_ms = ctx->now_ms + (lane->is_polling ? LATER_POLL_MS : 0);
     lane->moved_at_ms = ctx->now_ms;
 }
 
@@ -300,13 +302,14 @@ static bool follow(struct lane *lane, uint64_t incarnation, uint64_t id)
     return incarnation == lane->from_incarnation && id == lane->from_id;
 }
 
-static bool is_wanted(const struct links *links, const struct lane *lane, size_t size)
+static enum reply_demand demand_for(const struct links *links, const struct lane *lane, size_t size)
 {
     struct reader r = reader_of(buf_bytes(&lane->incoming));
     const uint8_t type = read_u8(&r);
     const uint64_t id = read_u64(&r);
-    return r.failed || type != PEER_FORWARD_REPLY ||
-           links->events.reply_advanced(links->events.owner, lane->peer, id, size);
+    return r.failed || type != PEER_FORWARD_REPLY
+               ? REPLY_WANTED
+               : links->events.reply_advanced(links->events.owner, lane->peer, id, size);
 }
 
 bool pieces_receive(struct links *links,
@@ -321,9 +324,9 @@ bool pieces_receive(struct links *links,
     const uint64_t id = read_u64(&r);
     const uint64_t offset = read_u64(&r);
     struct lane *lane = lane_to(links, from);
-    if (kind == KIND_TAKEN && reader_is_done(&r) &&
+    if ((kind == KIND_TAKEN || kind == KIND_LATER) && reader_is_done(&r) &&
         incarnation == links->ctx->identity.incarnation) {
-        note_taken(links->ctx, lane, id, offset);
+        note_taken(links->ctx, lane, (enum kind)kind, id, offset);
         return false;
     }
     const uint64_t to_incarnation = read_u64(&r);
@@ -340,14 +343,16 @@ bool pieces_receive(struct links *links,
         lane->arrived += data.size;
         lane->heard_at_ms = links->ctx->now_ms;
     }
-    const bool is_declined = is_next && !is_wanted(links, lane, size);
+    const enum reply_demand demand = is_next ? demand_for(links, lane, size) : REPLY_WANTED;
+    const bool is_declined = demand == REPLY_DECLINED;
     if (is_declined) {
         buf_deinit(&lane->incoming);
         lane->arrived = size;
     }
     struct buf *out = begin_send(links, from, path, PIECES_HEAD_SIZE - 16);
     if (out != NULL) {
-        append_head(out, KIND_TAKEN, incarnation, id, lane->arrived);
+        append_head(out, demand == REPLY_WANTED_LATER ? KIND_LATER : KIND_TAKEN, incarnation, id,
+                    lane->arrived);
         end_send(links, from, path);
     }
     if (!is_next || is_declined || lane->arrived < size) {

@@ -17,6 +17,8 @@
  *   kind 1 | incarnation of the message's sender 8 | id 8 | offset 8 | then
  *     1 piece  incarnation of its receiver 8, size of the message 8, data: the rest
  *     2 taken  nothing: all before `offset` has arrived, or is not wanted
+ *     3 later  nothing: the same, and the receiver is waiting for memory (cluster version 5). The
+ *              sender polls it with pieces of one byte, until it gets `taken`
  *
  * The message is a peer message type 1, and what follows the header of such a message; of
  * PEER_LEADERLESS without the clock.

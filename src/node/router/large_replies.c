@@ -13,6 +13,8 @@
 #define POLL_MS        20
 /* The time that a released read gets to come back, before the next one is released. */
 #define RETURN_MS 200
+/* A reply needs a reservation if its copies exceed this part of a node's limit for a command. */
+#define UNRESERVED_PART 4
 
 struct deferred_read {
     struct list link;
@@ -67,10 +69,26 @@ bool large_reply_fits(const struct router *router,
     return false;
 }
 
+/* The reply to a write goes whole, because it could not be deferred. */
+static bool needs_reservation(const struct router *router,
+                              const struct remote_request *remote,
+                              size_t size)
+{
+    if (size <= REPLY_HEAD_MAX || request_is_write(&remote->base)) {
+        return false;
+    }
+    const uint64_t limit = memory_limit_of_node(router->groups, remote->origin);
+    return limit != 0 && METER_REPLY_COPIES * size > limit / UNRESERVED_PART &&
+           node_has_version(router->ctx, CLUSTER_VERSION_5);
+}
+
 bool large_reply_is_needed(const struct router *router,
                            const struct remote_request *remote,
                            size_t size)
 {
+    if (needs_reservation(router, remote, size)) {
+        return true;
+    }
     if (!pieces_are_needed(router->links, size)) {
         return false;
     }
@@ -179,22 +197,37 @@ static void extend_reads(struct router *router, node_id from)
     }
 }
 
-bool large_replies_note_progress(struct router *router, node_id from, uint64_t id, size_t size)
+/* Each piece renews the claim, and the last one ends it. That of an abandoned reply lapses. */
+static bool reserve(struct router *router, node_id from, uint64_t id, size_t size)
+{
+    struct memory_ledger *ledger = router->ctx->ledger;
+    const ledger_claim_id claim = ledger_claim_of(CLAIM_READ, id);
+    const size_t arrived = pieces_incoming(router->links, from).size;
+    if (arrived == size || !node_has_version(router->ctx, CLUSTER_VERSION_5)) {
+        ledger_release(ledger, claim);
+        return true;
+    }
+    return ledger_reserve(ledger, claim, METER_REPLY_COPIES * size, arrived);
+}
+
+enum reply_demand large_replies_note_progress(struct router *router,
+                                              node_id from,
+                                              uint64_t id,
+                                              size_t size)
 {
     links_peer(router->links, from)->router->reply_piece_at_ms = router->ctx->now_ms;
     struct node_request *request = forward_find(router, id);
     if (request == NULL) {
-        return false;
+        return REPLY_DECLINED;
     }
     /* The sender checks this too, but may not know yet with which budget this node has started. */
     struct buf error = {0};
-    const bool fits = size < REPLY_HEAD_MAX || large_reply_fits(router, request, router->ctx->self,
-                                                                size - REPLY_HEAD_MAX, &error);
-    if (fits) {
-        extend_reads(router, from);
-    } else {
+    if (size >= REPLY_HEAD_MAX &&
+        !large_reply_fits(router, request, router->ctx->self, size - REPLY_HEAD_MAX, &error)) {
         request_finish(router, request, buf_bytes(&error));
+        buf_deinit(&error);
+        return REPLY_DECLINED;
     }
-    buf_deinit(&error);
-    return fits;
+    extend_reads(router, from);
+    return reserve(router, from, id, size) ? REPLY_WANTED : REPLY_WANTED_LATER;
 }

@@ -4,10 +4,14 @@
  * deferred: when the queue is empty, the oldest deferred read is answered with RETRY. Queued and
  * deferred reads count as pending (forward_check.h), so their origin does not repeat them early.
  * The origin extends their deadlines while pieces arrive.
+ *
+ * A reply that is large for the origin's memory budget also goes in pieces. The origin reserves the
+ * memory when the first one arrives, and the sender holds the rest back until that is granted.
  */
 #ifndef Q_NODE_ROUTER_LARGE_REPLIES_H
 #define Q_NODE_ROUTER_LARGE_REPLIES_H
 
+#include "node/links/events.h"
 #include "node/router/requests.h"
 
 /* Whether that node has the memory for the request's reply. If not, appends an error. */
@@ -33,8 +37,11 @@ void large_replies_deinit(struct router *router);
 
 /* Takes a PEER_PIECE. */
 void large_replies_receive(struct router *router, node_id from, node_id via, struct reader *r);
-/* Another piece of the reply to forward `id` has arrived. False if its request has ended, or is
- * refused now because this node lacks the memory for `size` bytes. */
-bool large_replies_note_progress(struct router *router, node_id from, uint64_t id, size_t size);
+/* Another piece of the reply to forward `id` has arrived. It is declined if its request has ended,
+ * or is refused now because `size` bytes exceed this node's limit. */
+enum reply_demand large_replies_note_progress(struct router *router,
+                                              node_id from,
+                                              uint64_t id,
+                                              size_t size);
 
 #endif
