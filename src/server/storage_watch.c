@@ -180,8 +180,8 @@ void storage_watch_reclaim(struct server *server)
     /* A peer that is short of space judges by this node's sizes whether the live data would fit. */
     const bool has_short_peer = disk_space_has_short_peer(server->node->groups);
     const bool stays_small = needs_space || is_tight || has_short_peer;
-    const bool is_short =
-        status.level != DISK_OK || status.is_blocked || (has_short_peer && status.is_idle);
+    const bool is_short_here = status.level != DISK_OK || status.is_blocked;
+    const bool is_short = is_short_here || (has_short_peer && status.is_idle);
     const bool is_eager = needs_space || status.is_idle;
     table_poll(server->table);
     const char *filter_error = rocks_take_filter_error(server->rocks);
@@ -212,6 +212,7 @@ void storage_watch_reclaim(struct server *server)
                                              .is_batching = is_batching,
                                              .stays_small = stays_small,
                                              .is_thorough = now_ms >= watch->thorough_at_ms,
+                                             .has_shortage = is_short_here || has_short_peer,
                                              .free = status.usage.free,
                                              .need = compaction_need(server, watch->rocks.size)});
     }

@@ -9,6 +9,7 @@
 #include "store/rocks_layout.h"
 #include "store/rocks_level0.h"
 #include "store/rocks_options.h"
+#include "store/thorough_pause.h"
 
 #include <pthread.h>
 #include <stdio.h>
@@ -29,8 +30,6 @@
 #define SMALL_PART     5
 /* Garbage that is not worth it is looked at again so seldom. */
 #define LOOK_MS 1000
-/* A thorough order waits for this multiple of the time that the last one took. */
-#define THOROUGH_REST_FACTOR 20
 /* For the files that RocksDB writes besides tables. */
 #define FREE_MIN ((uint64_t)1024 * 1024)
 
@@ -52,12 +51,13 @@ struct reclaimer {
     uint64_t pinned_sequence;
     uint64_t unpinned_size; /* Of what is due for that second compaction. */
     /* Under `compacting`. The writes up to `clean_sequence` have left no garbage, as a compaction
-     * of all keys has shown. No thorough order is followed before `thorough_at_ms`. */
+     * of all keys has shown. */
     uint64_t clean_sequence;
-    uint64_t thorough_at_ms;
 
     pthread_t thread;
-    struct reclaim_order order; /* Of the thread. */
+    struct thorough_pause pause; /* The thread's, while there is one. */
+    bool has_shortage_ended;     /* Since the last thread was started. */
+    struct reclaim_order order;  /* Of the thread. */
     uint64_t next_at_ms;
     atomic_uint_fast64_t reclaims;
     atomic_uint_fast64_t judged_garbage; /* Its size when it was last looked at in vain. */
@@ -369,8 +369,9 @@ static void *run(void *context)
     dead_bytes_deinit(&garbage);
     const uint64_t began_ms = clock_monotonic_ms();
     const bool is_thorough = reclaimer->order.is_thorough &&
-                             began_ms >= reclaimer->thorough_at_ms &&
+                             thorough_pause_is_over(&reclaimer->pause, began_ms) &&
                              freeable_sequence(reclaimer) > reclaimer->clean_sequence;
+    const uint64_t size = rocks_number(reclaimer->db, ROCKS_LIVE_SIZE);
     if (decide(reclaimer, &best, all_garbage, is_thorough)) {
         atomic_store(&reclaimer->is_reclaiming, true);
         compact(reclaimer, best);
@@ -381,8 +382,10 @@ static void *run(void *context)
     }
     if (is_thorough && best.last == LAST_PREFIX) {
         const uint64_t now_ms = clock_monotonic_ms();
-        reclaimer->thorough_at_ms = now_ms + THOROUGH_REST_FACTOR * (now_ms - began_ms);
+        thorough_pause_begin(&reclaimer->pause, now_ms, now_ms - began_ms);
     }
+    thorough_pause_note_sizes(&reclaimer->pause, size,
+                              rocks_number(reclaimer->db, ROCKS_LIVE_SIZE));
     Q_CHECK(pthread_mutex_unlock(&reclaimer->compacting) == 0);
     atomic_store(&reclaimer->is_done, true);
     return NULL;
@@ -479,6 +482,7 @@ void reclaimer_run(struct reclaimer *reclaimer, struct reclaim_order order)
     if (reclaimer->has_thread && atomic_load(&reclaimer->is_done)) {
         join(reclaimer);
     }
+    reclaimer->has_shortage_ended |= !order.has_shortage;
     const struct rocks_usage usage = reclaimer_usage(reclaimer);
     if (order.free < FREE_MIN) {
         return;
@@ -493,6 +497,10 @@ void reclaimer_run(struct reclaimer *reclaimer, struct reclaim_order order)
     if (!has_work || reclaimer->has_thread || clock_monotonic_ms() < reclaimer->next_at_ms ||
         (is_short && usage.is_compacting)) {
         return;
+    }
+    if (reclaimer->has_shortage_ended) {
+        thorough_pause_reset(&reclaimer->pause);
+        reclaimer->has_shortage_ended = false;
     }
     reclaimer->order = order;
     atomic_store(&reclaimer->is_done, false);

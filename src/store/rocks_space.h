@@ -55,8 +55,9 @@ struct reclaim_order {
      * garbage, so the upper levels are merged down once they are a fifth of it, or 2 % if eager. */
     bool stays_small;
     /* With `stays_small`: the estimate may have missed garbage, so if it finds none, all keys are
-     * compacted. That is repeated only after a flush, and takes at most a twentieth of the time. */
+     * compacted. That is repeated only after a flush, and a pause (thorough_pause.h). */
     bool is_thorough;
+    bool has_shortage; /* This node or a peer is short of space. That pause grows meanwhile. */
 };
 /* Starts compacting what is worth it and fits, unless that is under way. While less than `need` is
  * free, RocksDB begins no compaction of its own: one that hits a full disk stops the engine. */
