@@ -7,6 +7,7 @@
 #include "sim/fault/disk_pressure.h"
 #include "sim/fault/empty_restarts.h"
 #include "sim/fault/large_reads.h"
+#include "sim/fault/late_copies.h"
 #include "sim/fault/leader_zones.h"
 #include "sim/fault/new_addresses.h"
 #include "sim/fault/refounding.h"
@@ -40,6 +41,7 @@ static const struct scenario SCENARIOS[] = {
     {8, UINT64_C(0x4C41524745000001), .run = large_reads_run},
     {12, UINT64_C(0x534D414C4C000001), .run_and_count = small_disks_run},
     {12, UINT64_C(0x5245414459000001), .run = apply_backlog_run},
+    {6, UINT64_C(0x434F504945530001), .run_and_count = late_copies_run},
 };
 
 static bool is_chosen(uint64_t seed, uint64_t one_seed_in, uint64_t salt)

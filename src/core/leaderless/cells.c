@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "core/leaderless/cover.h"
+#include "core/leaderless/empty_copy.h"
 
 #define GONE            0x80
 #define FOLLOWS_SIBLING 0x40
@@ -498,6 +499,14 @@ static void keep(const struct cells *held,
     }
 }
 
+/* For a cell of a name that the replica does not hold. */
+static bool was_applied(const struct cell *cell, const struct vector *applied)
+{
+    struct version version = version_of(cell);
+    version.expires = cell->expires;
+    return version_was_applied(&version, applied);
+}
+
 void cells_merge(const struct cells *held,
                  const struct cells *news,
                  const struct vector *had,
@@ -523,7 +532,7 @@ void cells_merge(const struct cells *held,
             keep(held, news, &newer, stable, w);
         } else if (order < 0) {
             keep(held, news, &a, stable, w);
-        } else if (!vector_covers(had, b.dot)) {
+        } else if (!was_applied(&b, had)) {
             keep(held, news, &b, stable, w);
         }
         has_a = order <= 0 ? cells_next(&old, &a) : has_a;

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "core/leaderless/empty_copy.h"
 
 int read_round_begin(struct read_round *round,
                      enum leaderless_level level,
@@ -175,6 +176,9 @@ bool read_round_next(struct read_round *round,
 /* Reading it again would find the chosen version or something newer. */
 static bool has_had(const struct read_round *round, const struct read_answer *answer)
 {
+    if (!version_exists(&answer->version) && version_is_empty_copy(&round->chosen)) {
+        return version_was_applied(&round->chosen, answer->applied);
+    }
     if (round->is_merged) {
         const bool is_there = version_exists(&answer->version) && answer->state != NULL;
         return vector_dominates(is_there ? answer->state : answer->applied, &round->chosen_state);

@@ -1,10 +1,14 @@
 #include "core/leaderless/version.h"
 
+#include "core/leaderless/empty_copy.h"
+
 bool version_replaces(const struct version *current,
                       const struct version *incoming,
                       const struct vector *applied)
 {
-    if (vector_covers(applied, incoming->dot)) {
+    const bool was_applied = version_exists(current) ? vector_covers(applied, incoming->dot)
+                                                     : version_was_applied(incoming, applied);
+    if (was_applied) {
         return false;
     }
     return version_compare(incoming, current) > 0;

@@ -106,7 +106,7 @@ void leaderless_feed_note_purged(void *context, const struct leaderless_record *
 {
     struct leaderless_replica *replica = context;
     if (is_watched(replica) && !record->version.is_tombstone) {
-        add(replica, (struct change){.version = record->version.dot,
+        add(replica, (struct change){.version = expired_values_version(record),
                                      .op = OP_TICK,
                                      .is_gone = true,
                                      .key = record->key});

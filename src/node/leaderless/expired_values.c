@@ -2,6 +2,7 @@
 
 #include "base/err.h"
 #include "base/min_max.h"
+#include "core/leaderless/empty_copy.h"
 #include "db/machine/versions.h"
 #include "node/context/context.h"
 #include "node/leaderless/clock_driver.h"
@@ -76,7 +77,6 @@ static bool write_copy(struct leaderless_replica *replica,
     struct payload *payload = payload_new(writer_size(&w));
     memcpy(payload->data, w.start, payload->size);
     leaderless_log_own_write(replica, payload, time, NULL);
-    replica->newest_empty_copy = time;
     return true;
 }
 
@@ -133,22 +133,44 @@ hlc_time expired_values_emptied_at(const struct leaderless_record *record)
 {
     struct version version;
     const bool is_empty = string_of(record, &version) == 0;
-    return is_empty && version.stamp.hlc != 0 && version.expires < version.dot.hlc ? version.expires
-                                                                                   : 0;
+    return is_empty && version_is_empty_copy(&version) ? version.expires : 0;
+}
+
+static bool decode_empty_copy(struct bytes encoded, struct leaderless_record *out_record)
+{
+    return !leaderless_record_merges(encoded) &&
+           leaderless_record_decode(encoded, out_record) == Q_OK &&
+           expired_values_emptied_at(out_record) != 0;
 }
 
 bool expired_values_is_empty_copy(struct bytes encoded)
 {
     struct leaderless_record record;
-    return !leaderless_record_merges(encoded) &&
-           leaderless_record_decode(encoded, &record) == Q_OK &&
-           expired_values_emptied_at(&record) != 0;
+    return decode_empty_copy(encoded, &record);
 }
 
-void expired_values_recover(struct leaderless_replica *replica, struct bytes encoded)
+bool expired_values_is_obsolete(struct leaderless_replica *replica, struct bytes encoded)
 {
-    const struct dot dot = leaderless_record_dot(encoded);
-    if (dot.origin == replica->ctx->self && expired_values_is_empty_copy(encoded)) {
-        replica->newest_empty_copy = dot.hlc;
+    struct leaderless_record copy;
+    if (!decode_empty_copy(encoded, &copy)) {
+        return false;
     }
+    struct stored_version stored;
+    const int err = stored_read(&replica->machine, copy.key, &stored);
+    if (err != Q_OK) {
+        node_judge_read(replica->ctx, err);
+        return true;
+    }
+    struct version held;
+    (void)string_of(&stored.record, &held); /* Its size is of no interest. */
+    stored_release(&replica->machine, &stored);
+    return dot_compare(version_stamp(&held), copy.version.stamp) != 0;
+}
+
+struct dot expired_values_version(const struct leaderless_record *record)
+{
+    struct version string;
+    (void)string_of(record, &string); /* Its size is of no interest. */
+    const bool is_newest = dot_compare(string.dot, record->version.dot) == 0;
+    return is_newest && version_is_empty_copy(&string) ? string.stamp : record->version.dot;
 }

@@ -4,7 +4,8 @@
  * or down. So a replica writes an *empty copy* of it: a version with the same stamp and expiry, a
  * new dot and no value (core/leaderless/version.h). It replicates like any write. Its stamp makes
  * it replace the expired version and lose against every later one, also one that this replica has
- * not seen. Its expiry makes it read and merge like the expired version.
+ * not seen. Its expiry makes it read and merge like the expired version. A replica that has
+ * had that version and holds it no longer refuses the copy (core/leaderless/empty_copy.h).
  */
 #ifndef Q_NODE_LEADERLESS_EXPIRED_VALUES_H
 #define Q_NODE_LEADERLESS_EXPIRED_VALUES_H
@@ -18,7 +19,10 @@ void expired_values_tick(struct leaderless_replica *replica);
 hlc_time expired_values_emptied_at(const struct leaderless_record *record);
 /* Whether an encoded write is an empty copy. */
 bool expired_values_is_empty_copy(struct bytes encoded);
-/* Call for each write that the log replays, in order. */
-void expired_values_recover(struct leaderless_replica *replica, struct bytes encoded);
+/* Whether an applied write is an empty copy of a string that the replica no longer holds. A new
+ * replica must not be sent such a copy, because it has no V by which to refuse it. */
+bool expired_values_is_obsolete(struct leaderless_replica *replica, struct bytes encoded);
+/* The dot of the record's newest write; for an empty copy, that of the string it stands for. */
+struct dot expired_values_version(const struct leaderless_record *record);
 
 #endif

@@ -13,7 +13,6 @@
 #include "node/context/log_memory.h"
 #include "node/leaderless/clock_driver.h"
 #include "node/leaderless/conflicts.h"
-#include "node/leaderless/expired_values.h"
 #include "node/leaderless/merging.h"
 #include "node/leaderless/moves/life_driver.h"
 #include "node/leaderless/private.h"
@@ -350,7 +349,6 @@ static void recover_entry(struct leaderless_replica *replica, raft_index index)
         leaderless_make_stream_room(replica, origin, 1);
         const struct origin_operation operation = {entry->dot.hlc, payload_bytes(entry->payload)};
         leaderless_recover(&replica->core, origin, &operation);
-        expired_values_recover(replica, operation.payload);
     }
 }
 

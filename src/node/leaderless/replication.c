@@ -336,9 +336,7 @@ static void say_stable(struct leaderless_shards *shards, node_id to)
 
 /* With merged values, a time is reported only when the peers have what this replica wrote before it
  * had everything up to that time. Otherwise a deleted counter could be forgotten while a concurrent
- * increment, which carries the whole sum, is in flight; or a checkpoint while a cover is.
- * The same holds while an empty copy is in flight: it must meet the tombstone of a later deletion,
- * or the increments after that deletion would expire with it. */
+ * increment, which carries the whole sum, is in flight; or a checkpoint while a cover is. */
 static hlc_time hold_back(struct leaderless_replica *replica, hlc_time low)
 {
     const struct leaderless *core = &replica->core;
@@ -347,8 +345,7 @@ static hlc_time hold_back(struct leaderless_replica *replica, hlc_time low)
     for (size_t i = 0; i < core->peer_count; i++) {
         delivered = core->peers[i].has < delivered ? core->peers[i].has : delivered;
     }
-    const bool must_wait = merging_is_used(replica) || replica->newest_empty_copy > delivered;
-    if (written <= delivered || !must_wait) {
+    if (written <= delivered || !merging_is_used(replica)) {
         replica->low = (struct leaderless_replica_low){.reported = low, .next = low};
     } else if (replica->low.next_after <= delivered) {
         replica->low = (struct leaderless_replica_low){replica->low.next, low, written};

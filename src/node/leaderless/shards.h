@@ -92,7 +92,6 @@ struct leaderless_replica {
     struct list senders;         /* Owned: scans of this replica (page_reader.h). */
     struct list stranded;        /* Owned: struct stranded_list, by origin. */
     struct buf expired_position; /* Owned: how far expired_values.c has come. */
-    hlc_time newest_empty_copy;  /* Among this replica's own writes; 0 = none. */
     struct leaderless_checks checks;
     struct leaderless_feed feed;
 };

@@ -6,6 +6,7 @@
 #include "db/machine/keys.h"
 #include "db/machine/versions.h"
 #include "node/context/context.h"
+#include "node/leaderless/expired_values.h"
 #include "node/leaderless/private.h"
 
 /* The bytes of stored versions that one page may skip. */
@@ -170,12 +171,13 @@ bool page_streams_reach(const struct leaderless *core, const struct vector *upto
 }
 
 /* Adds one stretch of the origin at `index` in V, and raises *time past it. False at its end. */
-static bool add_stretch(const struct leaderless *core,
+static bool add_stretch(struct leaderless_replica *replica,
                         size_t index,
                         struct page *page,
                         uint64_t below_place,
                         hlc_time *time)
 {
+    const struct leaderless *core = &replica->core;
     struct stretch stretch;
     if (leaderless_relay(core, core->applied.entries[index].origin, *time, STRETCH_SIZE,
                          &stretch) != STREAM_STRETCH) {
@@ -184,7 +186,8 @@ static bool add_stretch(const struct leaderless *core,
     for (size_t i = 0; i < stretch.count; i++) {
         const struct bytes write =
             origin_stream_at(&core->origins[index].stream, stretch.first + i)->payload;
-        if (key_place(leaderless_record_key(write)) < below_place) {
+        if (key_place(leaderless_record_key(write)) < below_place &&
+            !expired_values_is_obsolete(replica, write)) {
             page_add_operation(page, write);
         }
     }
@@ -194,17 +197,17 @@ static bool add_stretch(const struct leaderless *core,
 
 /* Adds the new writes to the keys before the position. False if the page fills up first. The
  * origins take turns, so that none falls out of its stream while another is served. */
-static bool add_writes(const struct leaderless *core,
+static bool add_writes(struct leaderless_replica *replica,
                        struct page *page,
                        struct scan_position *position)
 {
-    struct vector upto = core->applied;
+    struct vector upto = replica->core.applied;
     vector_lower(&upto, &position->upto);
     size_t idle_count = 0;
     for (size_t i = 0; idle_count < upto.count && page->count < WRITES_COUNT_MAX &&
                        buf_size(&page->records) < WRITES_SIZE_MAX;
          i = (i + 1) % upto.count) {
-        const bool has_added = add_stretch(core, i, page, position->place, &upto.entries[i].hlc);
+        const bool has_added = add_stretch(replica, i, page, position->place, &upto.entries[i].hlc);
         idle_count = has_added ? 0 : idle_count + 1;
     }
     position->upto = upto;
@@ -270,7 +273,7 @@ void page_reader_begin(struct page_reader *reader, size_t keys_max)
     } else if (!page_streams_reach(core, &position->upto)) {
         /* This replica may lack writes that the sender of the earlier pages had. */
         vector_lower(&position->upto, &core->applied);
-    } else if (!add_writes(core, &reader->page, position)) {
+    } else if (!add_writes(reader->replica, &reader->page, position)) {
         return;
     }
     plan_stored(reader, keys_max);
