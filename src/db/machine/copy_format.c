@@ -3,12 +3,15 @@
 #include "core/cluster/slot.h"
 #include "db/machine/keys.h"
 
+/* A bit of the field `frozen`. */
+#define DEFERS_EXPIRY 0x8000U
+
 void copy_head_write(struct writer *w, const struct copy_head *head)
 {
     write_u64(w, head->copy_id);
     write_u32(w, head->part);
     write_u16(w, head->from);
-    write_u16(w, head->frozen);
+    write_u16(w, (uint16_t)(head->frozen | (head->defers_expiry ? DEFERS_EXPIRY : 0)));
 }
 
 bool copy_head_read(struct bytes in, struct copy_head *out_head)
@@ -17,7 +20,9 @@ bool copy_head_read(struct bytes in, struct copy_head *out_head)
     out_head->copy_id = read_u64(&r);
     out_head->part = read_u32(&r);
     out_head->from = read_u16(&r);
-    out_head->frozen = read_u16(&r);
+    const uint16_t frozen = read_u16(&r);
+    out_head->frozen = (uint16_t)(frozen & ~DEFERS_EXPIRY);
+    out_head->defers_expiry = (frozen & DEFERS_EXPIRY) != 0;
     return reader_is_done(&r) && out_head->copy_id != 0 && out_head->from < SLOT_COUNT &&
            out_head->frozen <= SLOT_COUNT;
 }

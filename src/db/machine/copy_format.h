@@ -16,6 +16,8 @@ struct copy_head {
     uint32_t part;    /* Counts from 0 for each target. */
     uint16_t from;    /* The first slot. */
     uint16_t frozen;  /* Below this slot, TAKE entries may have left rows at the target. */
+    /* Cluster version 5, equal in all parts: staged keys do not expire (staging.h). */
+    bool defers_expiry;
 };
 #define COPY_HEAD_SIZE 16
 

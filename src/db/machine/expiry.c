@@ -15,12 +15,15 @@
 #include "base/mark.h"
 #include "db/cross_shard/locks.h"
 #include "db/machine/machine_private.h"
+#include "db/machine/staging.h"
 #include "db/types/fields.h"
 
 /* How long the removal of fields waits while their hash moves to another shard. */
 #define POSTPONE_MS 250
 /* A purge steps over so many locked keys before they count against its limit. */
 #define LOCKED_KEYS_PASSED_MAX 256
+/* After so many staged keys, a purge stops at the next millisecond. */
+#define STAGED_KEYS_PASSED_MAX 256
 
 uint64_t machine_ms(const struct machine *machine)
 {
@@ -236,6 +239,8 @@ Q_NOINLINE int expiry_purge(struct machine *machine, size_t limit)
     uint64_t from_ms = UINT64_MAX;
     uint64_t locked_ms = UINT64_MAX; /* A locked key stays until it is released. */
     size_t locked_count = 0;
+    size_t staged_count = 0;
+    uint64_t last_ms = 0;
     int err = Q_OK;
     /* A hash can have two rows, and both go when either removes it. */
     const bool has_hashes = machine->meta.layout.field_expiry_rows > 0;
@@ -249,9 +254,12 @@ Q_NOINLINE int expiry_purge(struct machine *machine, size_t limit)
         }
         if (!storage_key_expiry_split(row, &ms, &key)) {
             err = Q_ECORRUPT;
-        } else if (ms > now_ms || purged == limit) {
+        } else if (ms > now_ms || purged == limit ||
+                   (staged_count >= STAGED_KEYS_PASSED_MAX && ms != last_ms)) {
             Q_MARK_IF(MACHINE_PURGE_STOPS, ms <= now_ms);
             from_ms = ms;
+        } else if (staging_defers_expiry(machine, key)) {
+            staged_count++;
         } else if (machine->has_locks && locks_hold_key(machine, key)) {
             locked_ms = ms < locked_ms ? ms : locked_ms;
             purged += ++locked_count > LOCKED_KEYS_PASSED_MAX;
@@ -263,6 +271,7 @@ Q_NOINLINE int expiry_purge(struct machine *machine, size_t limit)
             err = purge_key(machine, key, ms);
             purged++;
         }
+        last_ms = ms;
     }
     if (err == Q_OK) {
         err = ops->iterator_error(iterator);
@@ -272,6 +281,10 @@ Q_NOINLINE int expiry_purge(struct machine *machine, size_t limit)
     const uint64_t added_ms = machine->meta.expiring_from_ms;
     from_ms = added_ms != 0 && added_ms < from_ms ? added_ms : from_ms;
     from_ms = locked_ms < from_ms ? locked_ms : from_ms;
+    if (from_ms == UINT64_MAX && machine->meta.expiring_count > 0 &&
+        staging_defers_any_expiry(machine)) {
+        from_ms = INT64_MAX; /* Only staged keys are left. */
+    }
     /* The count and the rows must agree: both say whether anything is left. */
     if (err == Q_OK && (from_ms == UINT64_MAX) != (machine->meta.expiring_count == 0)) {
         err = Q_ECORRUPT;

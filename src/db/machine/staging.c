@@ -9,7 +9,7 @@
 #define RESERVED_IDS (UINT64_C(1) << 32)
 /* An entry discards this many times the rows of a MAINTAIN entry. */
 #define DISCARD_FACTOR 8
-#define STAGE_SIZE     54
+#define STAGE_SIZE_MAX 62
 
 /* The stored state of an unfinished copy. */
 struct stage {
@@ -22,6 +22,8 @@ struct stage {
     uint64_t page_number;
     uint32_t part_count;
     uint16_t end; /* All staged keys are in slots below it. */
+    /* With copy_head.defers_expiry, the earliest expiry of a staged key or field; 0 = none. */
+    uint64_t expiring_from_ms;
 };
 
 static struct stage load(struct machine *machine, uint16_t source)
@@ -41,6 +43,7 @@ static struct stage load(struct machine *machine, uint16_t source)
         stage.page_number = read_u64(&r);
         stage.part_count = read_u32(&r);
         stage.end = read_u16(&r);
+        stage.expiring_from_ms = reader_left(&r) > 0 ? read_u64(&r) : 0;
         machine_fail(machine, reader_is_done(&r) ? Q_OK : Q_ECORRUPT);
     }
     value_release(machine, &row);
@@ -55,7 +58,7 @@ static void store(struct machine *machine, uint16_t source, const struct stage *
         overlay_delete(&machine->overlay, storage_key_bytes(&key));
         return;
     }
-    uint8_t row[STAGE_SIZE];
+    uint8_t row[STAGE_SIZE_MAX];
     struct writer w = writer_of(row, sizeof row);
     write_u64(&w, stage->job);
     write_u64(&w, stage->copy_id);
@@ -65,7 +68,10 @@ static void store(struct machine *machine, uint16_t source, const struct stage *
     write_u64(&w, stage->page_number);
     write_u32(&w, stage->part_count);
     write_u16(&w, stage->end);
-    overlay_put(&machine->overlay, storage_key_bytes(&key), bytes_of(row, sizeof row));
+    if (stage->expiring_from_ms != 0) {
+        write_u64(&w, stage->expiring_from_ms);
+    }
+    overlay_put(&machine->overlay, storage_key_bytes(&key), bytes_of(row, writer_size(&w)));
 }
 
 /* ---- records ---- */
@@ -123,13 +129,28 @@ static void drop_pages(struct machine *machine, uint64_t id)
                          storage_key_page(rooms[1], machine->group, id + 1, 0));
 }
 
-static int apply_records(struct machine *machine, const struct stage *stage, struct bytes records)
+static void note_expiry(struct stage *stage, struct bytes row)
+{
+    struct reader r = reader_of(row);
+    struct value_header header;
+    value_header_read(&r, &header);
+    stage->expiring_from_ms = meter_lower(
+        stage->expiring_from_ms, meter_lower(header.expires_ms, header.field_times.due_ms));
+}
+
+static int apply_records(struct machine *machine,
+                         struct stage *stage,
+                         struct bytes records,
+                         bool defers_expiry)
 {
     struct reader r = reader_of(records);
     struct copy_record record;
     int err = Q_OK;
     while (err == Q_OK && copy_record_read(&r, &record)) {
         const uint64_t id = stage->base_id + record.collection;
+        if (defers_expiry && record.kind == COPY_KEY && record.value.size > 0) {
+            note_expiry(stage, record.value);
+        }
         switch (record.kind) {
         case COPY_KEY: put_key(machine, stage, &record); break;
         case COPY_PAGE: put_page(machine, id, &record); break;
@@ -205,6 +226,27 @@ bool staging_is_open(struct machine *machine, uint16_t source)
     return load(machine, source).job != 0;
 }
 
+bool staging_defers_expiry(struct machine *machine, struct bytes key)
+{
+    const struct handover *handover = &machine->handover;
+    if (handover_has(handover, key) || handover_has_gone(handover, key)) {
+        return false;
+    }
+    const uint16_t source = (uint16_t)placement_index_of_key(&handover->tables->before, key);
+    return load(machine, source).expiring_from_ms != 0;
+}
+
+bool staging_defers_any_expiry(struct machine *machine)
+{
+    const struct handover_tables *tables = machine->handover.tables;
+    for (uint16_t source = 0; tables != NULL && source < tables->before.shard_count; source++) {
+        if (load(machine, source).expiring_from_ms != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool staging_discard_all(struct machine *machine)
 {
     for (uint16_t source = 0; source < machine->handover.tables->before.shard_count; source++) {
@@ -267,11 +309,15 @@ int staging_apply(struct machine *machine, const struct request *request, struct
         return Q_OK;
     }
     handover_take_evicted(machine, &head);
-    const int err = apply_records(machine, &stage, request->args[3]);
+    const int err = apply_records(machine, &stage, request->args[3], copy.defers_expiry);
     stage.end = head.end > stage.end ? head.end : stage.end;
     reply_integer(reply, ++stage.part_count);
     if (head.is_last) {
         handover_take_slots(machine, &head);
+        if (machine->meta.expiring_count > 0) {
+            machine->meta.expiring_from_ms =
+                meter_lower(machine->meta.expiring_from_ms, stage.expiring_from_ms);
+        }
         stage.job = 0;
     }
     store(machine, head.giver, &stage);

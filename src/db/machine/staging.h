@@ -3,6 +3,10 @@
  * Staged rows are stored in their final places, where clients cannot see them until the last part
  * makes the shard their owner. Parts are applied once each and in order. A shard stages one copy
  * for each source: the first part of another one deletes what was staged, in bounded steps.
+ *
+ * Only a key's owner can report its expiry: the source may still extend the time of a staged key.
+ * So from cluster version 5 on, purges pass over staged keys, and the last part sends the purge
+ * back to the earliest of them.
  */
 #ifndef Q_DB_MACHINE_STAGING_H
 #define Q_DB_MACHINE_STAGING_H
@@ -11,6 +15,10 @@
 
 /* Whether a copy from that source is unfinished. An error fails the entry. */
 bool staging_is_open(struct machine *machine, uint16_t source);
+/* Whether the key is staged, and must not expire yet. An error fails the entry. */
+bool staging_defers_expiry(struct machine *machine, struct bytes key);
+/* Whether that may be true of any key. An error fails the entry. */
+bool staging_defers_any_expiry(struct machine *machine);
 /* Deletes some rows of unfinished copies. True when none is left. An error fails the entry. */
 bool staging_discard_all(struct machine *machine);
 

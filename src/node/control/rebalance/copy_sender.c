@@ -371,7 +371,8 @@ static void begin(struct copy_sender *sender, uint16_t end)
                                ++sender->control->rebalance->resharding.copy_count};
     sender->head = (struct copy_head){.copy_id = hash_bytes(bytes_of(unique, sizeof unique)) | 1,
                                       .from = machine->handover.passed,
-                                      .frozen = machine->handover.frozen};
+                                      .frozen = machine->handover.frozen,
+                                      .defers_expiry = node_has_version(ctx, CLUSTER_VERSION_5)};
     sender->progress_ms = now_of(sender);
     sender->delay_ms = DELAY_MS_MIN;
 }

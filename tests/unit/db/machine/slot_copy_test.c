@@ -3,6 +3,7 @@
 #include "core/cluster/slot.h"
 #include "db/flush.h"
 #include "db/machine/copy_format.h"
+#include "db/machine/machine_private.h"
 #include "db/machine/pinned.h"
 #include "db/machine/slot_copy.h"
 #include "harness/seeds.h"
@@ -18,6 +19,7 @@ struct move {
     struct buf plan;
     struct slot_copy *copy;
     struct copy_head head;
+    bool is_version_4;
     char keys[KEY_COUNT][32];
 };
 
@@ -61,7 +63,8 @@ static void begin_copy(struct move *move)
 {
     slot_copy_free(move->copy);
     move->copy = slot_copy_new(&move->source.machine, 0, SIZE_MAX);
-    move->head = (struct copy_head){.copy_id = move->head.copy_id + 1};
+    move->head =
+        (struct copy_head){.copy_id = move->head.copy_id + 1, .defers_expiry = !move->is_version_4};
 }
 
 /* Offers the pending records as the part with that number, and returns the answer. */
@@ -74,7 +77,9 @@ static int64_t offer(struct move *move, uint32_t number)
                                                     .giver = GIVER,
                                                     .end = status->end,
                                                     .is_last = status->is_complete});
-    copy_head_write(&w, &(struct copy_head){.copy_id = move->head.copy_id, .part = number});
+    struct copy_head head = move->head;
+    head.part = number;
+    copy_head_write(&w, &head);
     const struct request request = {.op = OP_STAGE,
                                     ARGS(buf_bytes(&move->plan),
                                          bytes_of(heads, HANDOVER_HEAD_SIZE),
@@ -211,6 +216,7 @@ TEST(the_target_ends_with_exactly_the_keys_of_the_source_whatever_is_written_mea
         seeds_announce(seed);
         prng_init(&prng, seed);
         move_open(&move, 1);
+        move.is_version_4 = seed % 3 == 0;
         if (seed % 4 == 0) { /* In the layout of 0.1.0. */
             (void)write_one(&move.source, (struct request){.op = OP_RPUSH,
                                                            ARGS(T(move.keys[0]), T("a"), T("b"))});
@@ -273,6 +279,55 @@ TEST(a_reshard_that_ends_without_the_last_part_leaves_nothing_of_the_copy)
     EXPECT(rows_of_space(&move.target, SPACE_PAGE) > 200);
     hand_over(&move, &move.target, SLOT_COUNT | (int64_t)SLOT_COUNT << 16 | HANDOVER_SETTLE);
     EXPECT(handover_is_settled(&move.target.machine.handover));
+    expect_no_rows(&move.target);
+    move_close(&move);
+}
+
+/* Returns how many keys a tick reports as expired. */
+static size_t tick(struct bench *bench)
+{
+    bench->ms++;
+    (void)apply(bench, &(struct request){.op = OP_TICK});
+    size_t count = 0;
+    struct machine_change change;
+    for (size_t at = 0; machine_next_change(&bench->machine, &at, &change);) {
+        count += change.op == OP_TICK && change.is_gone;
+    }
+    REQUIRE(machine_commit(&bench->machine) == Q_OK);
+    return count;
+}
+
+static size_t tick_often(struct bench *bench)
+{
+    size_t count = 0;
+    for (int i = 0; i < 20; i++) {
+        count += tick(bench);
+    }
+    return count;
+}
+
+TEST(a_key_that_is_overdue_while_it_is_staged_is_reported_by_the_target_once_it_owns_it)
+{
+    enum { STAGED_COUNT = 600 };
+    struct move move;
+    char line[96];
+    move_open(&move, 0);
+    bench_use_trees(&move.source);
+    (void)line_run(&move.source, "Q.HOLDEXPIRY");
+    for (int i = 0; i < STAGED_COUNT; i++) {
+        (void)snprintf(line, sizeof line, "SET %.31s:%d v PX %d", move.keys[0], i, 1000 + i / 400);
+        (void)line_run(&move.source, line);
+    }
+    begin_copy(&move);
+    while (!slot_copy_status(move.copy)->is_scanned) {
+        send_part(&move, 20000, false);
+    }
+    move.target.ms = move.source.ms += 5000;
+    EXPECT(tick_often(&move.source) == 0 && tick_often(&move.target) == 0);
+    EXPECT(!expiry_is_due(&move.target.machine, move.target.machine.meta.shard_time));
+    (void)finish(&move);
+    /* The repeat of the last part has purged the first ones. */
+    EXPECT(tick_often(&move.target) == STAGED_COUNT - PURGE_PER_ENTRY);
     expect_no_rows(&move.target);
     move_close(&move);
 }
@@ -344,6 +399,7 @@ TEST(a_throttle_holds_back_only_writes_to_moving_keys_and_ends_by_itself)
 TEST_MAIN(CASE(the_target_ends_with_exactly_the_keys_of_the_source_whatever_is_written_meanwhile),
           CASE(a_large_key_is_frozen_only_for_its_last_changes_even_if_it_expires_or_is_renamed),
           CASE(a_reshard_that_ends_without_the_last_part_leaves_nothing_of_the_copy),
+          CASE(a_key_that_is_overdue_while_it_is_staged_is_reported_by_the_target_once_it_owns_it),
           CASE(dirty_rows_do_not_pile_up_during_the_scan_of_a_large_key),
           CASE(an_entry_reads_a_megabyte_of_moved_keys_and_skips_the_slots_that_stay),
           CASE(a_throttle_holds_back_only_writes_to_moving_keys_and_ends_by_itself))
