@@ -182,7 +182,7 @@ class Sweep:
     def __init__(self, port, large=tuple(COUNTERS), element_size=32000, budget=BUDGET):
         self.port = port
         # The longest command copies a sorted set across shards, so it grows with the budget.
-        self.limit_s = 300 * max(1, budget // (256 * MIB))
+        self.limit_s = 300 + 300 * budget // (256 * MIB)
         self.client = Resp(port, self.limit_s)
         self.element_size = element_size
         self.counts = {kind: 2 * budget // element_size + 1 if kind in large else 20
@@ -197,7 +197,8 @@ class Sweep:
                 self.client.send(b"".join(encode(*command) for command in commands))
                 replies = [self.client.read() for _ in commands]
             except (OSError, EOFError) as error:
-                raise RuntimeError(f"the node is gone after {commands[0][:2]}") from error
+                names = [command[:2] for command in commands[:4]]
+                raise RuntimeError(f"no reply to {str(names)[:200]}") from error
             reply = next((r for r in replies if isinstance(r, Error)), replies[-1])
             return not (isinstance(reply, Error) and str(reply).startswith("BUSY ")) and [reply]
         return wait_until(attempt, self.limit_s, f"{commands[0][0]} is admitted")[0]
