@@ -44,6 +44,11 @@ size_t connection_unwritten(const struct connection *connection)
     return size;
 }
 
+bool connection_has_stalled_for(const struct connection *connection, uint64_t ms, uint64_t now_ms)
+{
+    return connection->is_writing && now_ms >= connection->moved_ms + ms;
+}
+
 bool connection_has_unread_input(const struct connection *connection)
 {
     uv_os_fd_t fd = -1;
@@ -533,7 +538,8 @@ static void check_stuck(struct connection *connection, uint64_t now_ms)
     const struct listener_options *options = &connection->listener->options;
     if (options->overrun.size == 0 || options->budget == NULL || connection->is_reading ||
         connection->is_overrun || connection->listener->is_draining ||
-        connection_is_anonymous(connection) || now_ms < connection->moved_ms + STUCK_MS ||
+        connection_is_anonymous(connection) ||
+        !connection_has_stalled_for(connection, STUCK_MS, now_ms) ||
         !connection_has_unread_input(connection)) {
         return;
     }
@@ -579,7 +585,7 @@ void connection_check_time(struct connection *connection, uint64_t now_ms)
     }
     if (connection_unwritten(connection) > 0) {
         check_stuck(connection, now_ms);
-        if (now_ms >= connection->moved_ms + limits->stall_ms) {
+        if (connection_has_stalled_for(connection, limits->stall_ms, now_ms)) {
             listener->stats.slow_closed++;
             log_event(LOG_WARN, "client_closed", "reason=\"does not read its replies\"");
             connection_close(connection);

@@ -65,10 +65,10 @@ bool connection_is_stalled(struct budget_holder *held)
     const struct connection *connection = connection_at(&held->link);
     const uint64_t now_ms = clock_monotonic_ms();
     if (held != connection->listener->options.budget->large) {
-        return connection_unwritten(connection) > 0 && now_ms >= connection->moved_ms + SLOW_MS;
+        return connection_has_stalled_for(connection, SLOW_MS, now_ms);
     }
     if (connection_unwritten(connection) > 0) {
-        return now_ms >= connection->moved_ms + STUCK_MS;
+        return connection_has_stalled_for(connection, STUCK_MS, now_ms);
     }
     return connection->is_reading && now_ms >= connection_active_ms(connection) + DRAIN_MS;
 }
@@ -94,8 +94,8 @@ void connections_poll_claims(struct budget *budget)
 
 static bool is_slow(const struct connection *connection, uint64_t now_ms, uint64_t room)
 {
-    return connection_unwritten(connection) > 0 &&
-           (now_ms >= connection->moved_ms + SLOW_MS || connection->held.size > room);
+    return connection_has_stalled_for(connection, SLOW_MS, now_ms) ||
+           (connection_unwritten(connection) > 0 && connection->held.size > room);
 }
 
 static void close_for_command(struct connection *connection)
@@ -140,8 +140,8 @@ bool connections_drain(struct budget *budget, uint64_t *flooded_drain)
         }
         slow_size += size - BUDGET_FREE;
         /* A long command may have kept the loop from writing just before the wait began. */
-        const bool is_stuck =
-            now_ms >= connection->moved_ms + STUCK_MS && now_ms >= ledger->drain_from_ms + SLOW_MS;
+        const bool is_stuck = connection_has_stalled_for(connection, STUCK_MS, now_ms) &&
+                              now_ms >= ledger->drain_from_ms + SLOW_MS;
         if ((is_late || is_stuck) && (victim == NULL || size > victim->held.size)) {
             victim = connection;
         }

@@ -58,7 +58,7 @@ struct connection {
     struct sender_place sender;
     size_t reserved_size; /* Of the arriving request, when it was last granted memory; or 0. */
     uint64_t heard_ms;    /* When the last byte came. */
-    uint64_t moved_ms;    /* When output was last empty or moved. */
+    uint64_t moved_ms;    /* When output last moved, or began to wait for the socket. */
     bool has_moved;       /* Something came or went since `held` was looked at. */
     bool is_writing;
     bool is_in_send_thread; /* The write is the send thread's, so the socket must stay open. */
@@ -99,6 +99,8 @@ bool connection_is_short_of_memory(const struct connection *connection);
 bool connection_send_output(struct connection *connection, struct buf *output);
 /* Output that the kernel has not taken yet. */
 size_t connection_unwritten(const struct connection *connection);
+/* Whether a write has waited `ms` for the socket. Output before its first flush has not. */
+bool connection_has_stalled_for(const struct connection *connection, uint64_t ms, uint64_t now_ms);
 /* Its end of file came, or waits behind input that nobody reads now. */
 bool connection_has_ended(const struct connection *connection);
 void connection_stop_reading(struct connection *connection);

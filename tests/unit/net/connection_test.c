@@ -303,6 +303,50 @@ TEST(a_pause_of_the_event_loop_does_not_make_a_client_a_slow_reader)
     echo_stop(&echo);
 }
 
+/* Runs between the poll and the timers of each turn. */
+struct slow_poll {
+    uv_check_t check;
+    const struct budget *budget;
+    size_t stalled_size; /* The sum over all turns. */
+};
+
+static void end_slow_poll(uv_check_t *check)
+{
+    struct slow_poll *slow = check->data;
+    slow->stalled_size += budget_stalled_size(slow->budget);
+    pause_loop(20);
+}
+
+/* The sweep is due in each turn, so it sees the reply before the first attempt to write it. */
+TEST(a_reply_after_a_long_silence_does_not_make_a_client_a_slow_reader)
+{
+    struct connection_limits limits = connection_limits_default();
+    limits.stall_ms = 100;
+    limits.sweep_ms = 10;
+    limits.output_stop = 4096; /* With a smaller allowance than this, replies leave at once. */
+    struct budget budget;
+    budget_init(&budget, MUCH);
+    struct echo echo;
+    echo_start_with(&echo, limits, &budget);
+    const int fd = client_connect(listener_port(echo.listener), 0);
+    char answer = 0;
+    bool ended = false;
+    EXPECT(send(fd, "a", 1, 0) == 1 && client_receive(echo.loop, fd, &answer, 1, &ended) == 1);
+    EXPECT(budget.holder_count == 1);
+    struct slow_poll slow = {.budget = &budget};
+    REQUIRE(uv_check_init(loop_uv(echo.loop), &slow.check) == 0);
+    slow.check.data = &slow;
+    REQUIRE(uv_check_start(&slow.check, end_slow_poll) == 0);
+    run_for(echo.loop, 200);
+    EXPECT(send(fd, "b", 1, 0) == 1);
+    EXPECT(client_receive(echo.loop, fd, &answer, 1, &ended) == 1 && answer == 'b');
+    EXPECT(listener_stats(echo.listener).slow_closed == 0);
+    EXPECT(slow.stalled_size == 0);
+    uv_close((uv_handle_t *)&slow.check, NULL);
+    (void)close(fd);
+    echo_stop(&echo);
+}
+
 /* A plain close with unread input would send a reset, and the reset would eat the answer. */
 TEST(the_last_answer_arrives_although_the_client_goes_on_sending)
 {
@@ -463,6 +507,7 @@ TEST_MAIN(CASE(what_a_client_sends_comes_to_the_owner_and_the_answer_back),
           CASE(idle_clients_are_closed_only_where_a_limit_asks_for_it),
           CASE(a_pause_of_the_event_loop_does_not_make_a_client_idle),
           CASE(a_pause_of_the_event_loop_does_not_make_a_client_a_slow_reader),
+          CASE(a_reply_after_a_long_silence_does_not_make_a_client_a_slow_reader),
           CASE(the_last_answer_arrives_although_the_client_goes_on_sending),
           CASE(a_client_that_ends_its_side_still_gets_its_answer),
           CASE(a_client_that_has_gone_is_told_from_one_that_ended_its_side),
