@@ -4,7 +4,6 @@
 #include "base/ledger.h"
 #include "base/os/heap.h"
 #include "db/reply.h"
-#include "node/context/context.h"
 #include "node/links/pieces.h"
 #include "node/node_status.h"
 #include "node/router/map_change.h"
@@ -41,8 +40,7 @@ struct scenario {
     uint64_t delay_ms;         /* Of every message. */
     uint64_t stalled_until_ms; /* Nothing reaches the outsider before. */
     struct cluster_shard shard;
-    node_id outsider;            /* The node without a replica. */
-    struct memory_ledger ledger; /* Of the outsider. */
+    node_id outsider; /* The node without a replica. */
     size_t queue_sizes[NODES + 1];
     bool is_leaderless;
 };
@@ -272,12 +270,11 @@ static size_t outsiders_incoming_size(const struct scenario *scenario)
  * timeout in some seeds. */
 static void read_without_memory(struct scenario *scenario)
 {
-    struct memory_ledger *ledger = &scenario->ledger;
+    struct memory_ledger *ledger = &scenario->ward.places[scenario->outsider].ledger;
     scenario->stage = "without memory";
     set_frame_size(scenario, 2 * VALUE_SIZE);
     ledger_open(ledger, 2 * MEMORY_MAX, MEMORY_MAX, (struct ledger_host){.sync = keep_accounts});
     ledger->accounts[LEDGER_COMPACTION].used = ledger->capacity;
-    ward_node(&scenario->ward, scenario->outsider)->ctx->ledger = ledger;
     submit(scenario, scenario->outsider, OP_GET, 0);
     run_for(scenario, prng_between(&scenario->prng, STALL_MS, 2 * TIMEOUT_MS));
     if (scenario->pending_count == 0 || outsiders_incoming_size(scenario) > VALUE_SIZE / 10) {

@@ -385,8 +385,8 @@ static void read_some(struct scenario *scenario)
 {
     const struct request get = {.op = OP_GET, .level = LEVEL_QUORUM};
     for (uint64_t left = prng_below(&scenario->prng, 3); left > 0; left--) {
-        (void)ask(scenario, any_node(scenario), get, prng_below(&scenario->prng, KEYS),
-                  (struct bytes){0});
+        const size_t key = prng_below(&scenario->prng, KEYS);
+        (void)ask(scenario, any_node(scenario), get, key, (struct bytes){0});
     }
 }
 

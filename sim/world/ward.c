@@ -232,9 +232,11 @@ int ward_start(struct ward *ward,
     }
     place->files = files;
     place->engine = engine;
+    place->ledger = (struct memory_ledger){0};
     place->env = (struct env){.context = place,
                               .files = files,
                               .engine = engine,
+                              .ledger = &place->ledger,
                               .monotonic_ms = monotonic_ms,
                               .wall_ms = wall_ms,
                               .peer_begin = peer_begin,

@@ -6,6 +6,7 @@
 #ifndef Q_SIM_WORLD_WARD_H
 #define Q_SIM_WORLD_WARD_H
 
+#include "base/ledger.h"
 #include "base/prng.h"
 #include "node/node.h"
 #include "sim/world/limits.h"
@@ -22,7 +23,8 @@ struct ward_place {
     struct files *files;                 /* Borrowed. */
     struct engine *engine;               /* Borrowed. */
     struct env env;
-    struct node *node; /* Owned; NULL = none runs there. */
+    struct memory_ledger ledger; /* Zeroed at each start: nothing waits until it is opened. */
+    struct node *node;           /* Owned; NULL = none runs there. */
     struct buf out;
     bool has_job;
     uint64_t sync_ms; /* The time that a log job takes; usually 0. */
