@@ -105,6 +105,7 @@ void leaderless_save_state(struct leaderless_replica *replica)
     Q_CHECK(!w.failed);
     (void)wal_append_state(replica->ctx->wal, replica->group, bytes_of(bytes, writer_size(&w)));
     replica->released = state.released;
+    wal_release(replica->ctx->wal, replica->group, replica->released);
 }
 
 bool leaderless_state_read(struct bytes in, struct leaderless_state *out_state)
@@ -368,7 +369,8 @@ int leaderless_log_apply_recovered(struct leaderless_replica *replica)
             err = machine_commit(&replica->machine);
         }
     }
-    if (err == Q_OK && replica->machine.overlay.operation_count > 0) {
+    /* Also if no key has changed: an entry stays in the log until the engine has its index. */
+    if (err == Q_OK && replica->last > applied) {
         err = machine_commit(&replica->machine);
     }
     if (err == Q_OK) {
@@ -764,7 +766,6 @@ static void drop_entries(struct leaderless_replica *replica, uint64_t keep, raft
 void leaderless_log_release(struct leaderless_replica *replica)
 {
     leaderless_save_state(replica);
-    wal_release(replica->ctx->wal, replica->group, replica->released);
     replica->release_at_ms = replica->ctx->now_ms + RELEASE_MS;
 }
 
