@@ -276,7 +276,7 @@ static void read_without_memory(struct scenario *scenario)
     ledger_open(ledger, 2 * MEMORY_MAX, MEMORY_MAX, (struct ledger_host){.sync = keep_accounts});
     ledger->accounts[LEDGER_COMPACTION].used = ledger->capacity;
     submit(scenario, scenario->outsider, OP_GET, 0);
-    run_for(scenario, prng_between(&scenario->prng, STALL_MS, 2 * TIMEOUT_MS));
+    run_for(scenario, prng_between(&scenario->prng, STALL_MS, UINT64_C(2) * TIMEOUT_MS));
     if (scenario->pending_count == 0 || outsiders_incoming_size(scenario) > VALUE_SIZE / 10) {
         violation_report(scenario->violation, CHECKER, "a reply came without a reservation");
     }
