@@ -175,12 +175,12 @@ void storage_watch_reclaim(struct server *server)
 {
     struct storage_watch *watch = &server->storage;
     const struct disk_status status = node_disk_status(server->node->groups);
-    const bool needs_space = status.level != DISK_OK || status.is_over_quota || status.is_blocked;
+    const bool is_short_here = disk_status_is_short(&status);
+    const bool needs_space = is_short_here || status.is_over_quota;
     const bool is_tight = (status.usage.free + status.retained_bytes) / 2 < status.usage.reserve;
     /* A peer that is short of space judges by this node's sizes whether the live data would fit. */
     const bool has_short_peer = disk_space_has_short_peer(server->node->groups);
     const bool stays_small = needs_space || is_tight || has_short_peer;
-    const bool is_short_here = status.level != DISK_OK || status.is_blocked;
     const bool is_short = is_short_here || (has_short_peer && status.is_idle);
     const bool is_eager = needs_space || status.is_idle;
     table_poll(server->table);

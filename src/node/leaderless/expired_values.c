@@ -98,7 +98,7 @@ static bool visit(void *context, const struct leaderless_record *record)
 static bool is_space_short(const struct groups *groups)
 {
     const struct disk_status status = node_disk_status(groups);
-    return status.level != DISK_OK || status.is_blocked || disk_space_has_short_peer(groups);
+    return disk_status_is_short(&status) || disk_space_has_short_peer(groups);
 }
 
 static uint64_t delay_ms(const struct leaderless_replica *replica)

@@ -66,6 +66,12 @@ struct disk_status {
     uint64_t refusals;  /* Of writes, since the start. */
 };
 
+/* Whether the node is below its reserve, or has no room for the data of one of its replicas. */
+static inline bool disk_status_is_short(const struct disk_status *status)
+{
+    return status->level != DISK_OK || status->is_blocked;
+}
+
 /* Whether most of the space for a compaction is left. */
 static inline bool disk_status_can_compact(const struct disk_status *status)
 {
