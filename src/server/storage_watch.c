@@ -7,6 +7,7 @@
 #include "node/raft/disk_space.h"
 #include "node/raft/log_sender.h"
 #include "server/server_private.h"
+#include "store/thorough_pause.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -157,7 +158,8 @@ void storage_watch_start(struct server *server)
 }
 
 /* Whether to flush although the table knows of no garbage. The wait doubles until a compaction has
- * merged the small files that this creates. */
+ * merged the small files that this creates. A compaction of all keys is repeated only after a
+ * flush, so the wait has the same cap as the pause between those. */
 static bool is_forced_flush_due(struct storage_watch *watch, bool is_short, uint64_t now_ms)
 {
     const bool restarts = !is_short || watch->rocks.reclaims != watch->reclaims;
@@ -165,8 +167,8 @@ static bool is_forced_flush_due(struct storage_watch *watch, bool is_short, uint
         return false;
     }
     watch->reclaims = watch->rocks.reclaims;
-    watch->forced_flush_wait_ms =
-        restarts ? THOROUGH_AFTER_MS : max_u64(THOROUGH_AFTER_MS, 2 * watch->forced_flush_wait_ms);
+    const uint64_t doubled_ms = min_u64(2 * watch->forced_flush_wait_ms, THOROUGH_PAUSE_MAX_MS);
+    watch->forced_flush_wait_ms = max_u64(THOROUGH_AFTER_MS, restarts ? 0 : doubled_ms);
     watch->forced_flush_at_ms = now_ms + watch->forced_flush_wait_ms;
     return !restarts;
 }
