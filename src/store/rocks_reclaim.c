@@ -68,9 +68,9 @@ struct reclaimer {
     atomic_bool is_closing;
     atomic_bool is_batching; /* As RocksDB was last told. */
     bool has_thread;
-    bool is_paused;        /* RocksDB's own compactions are. */
-    const char *directory; /* Stored behind `path`. */
-    char path[];
+    bool is_paused;  /* RocksDB's own compactions are. */
+    char *directory; /* Owned. */
+    char path[];     /* Of the file that stores `garbage`. */
 };
 
 uint64_t reclaimer_size_of(const struct reclaimer *reclaimer, struct bytes from, struct bytes to)
@@ -402,10 +402,11 @@ static void join(struct reclaimer *reclaimer)
 
 struct reclaimer *reclaimer_new(const char *directory, rocksdb_t *db, struct rocks_pace *pace)
 {
+    const size_t directory_size = strlen(directory) + 1;
     const size_t path_size = strlen(directory) + sizeof FILE_NAME;
-    struct reclaimer *reclaimer = heap_alloc(sizeof *reclaimer + 2 * path_size);
+    struct reclaimer *reclaimer = heap_alloc(sizeof *reclaimer + path_size);
     (void)snprintf(reclaimer->path, path_size, "%s" FILE_NAME, directory);
-    reclaimer->directory = memcpy(reclaimer->path + path_size, directory, strlen(directory) + 1);
+    reclaimer->directory = memcpy(heap_alloc_raw(directory_size), directory, directory_size);
     reclaimer->db = db;
     reclaimer->pace = pace;
     Q_CHECK(pthread_mutex_init(&reclaimer->lock, NULL) == 0);
@@ -429,6 +430,7 @@ void reclaimer_free(struct reclaimer *reclaimer)
     dead_bytes_deinit(&reclaimer->pinned);
     Q_CHECK(pthread_mutex_destroy(&reclaimer->lock) == 0);
     Q_CHECK(pthread_mutex_destroy(&reclaimer->compacting) == 0);
+    heap_free(reclaimer->directory);
     heap_free(reclaimer);
 }
 
