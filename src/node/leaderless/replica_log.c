@@ -105,6 +105,7 @@ void leaderless_save_state(struct leaderless_replica *replica)
     Q_CHECK(!w.failed);
     (void)wal_append_state(replica->ctx->wal, replica->group, bytes_of(bytes, writer_size(&w)));
     replica->released = state.released;
+    replica->release_at_ms = replica->ctx->now_ms + RELEASE_MS;
     wal_release(replica->ctx->wal, replica->group, replica->released);
 }
 
@@ -763,12 +764,6 @@ static void drop_entries(struct leaderless_replica *replica, uint64_t keep, raft
     }
 }
 
-void leaderless_log_release(struct leaderless_replica *replica)
-{
-    leaderless_save_state(replica);
-    replica->release_at_ms = replica->ctx->now_ms + RELEASE_MS;
-}
-
 void leaderless_log_trim(struct leaderless_replica *replica, uint64_t keep_bytes)
 {
     const struct leaderless_shards *shards = replica->shards;
@@ -776,7 +771,7 @@ void leaderless_log_trim(struct leaderless_replica *replica, uint64_t keep_bytes
     drop_entries(replica, keep_share(replica, keep_bytes), 0);
     shrink_rings(replica);
     if (replica->released < replica->first - 1 && shards->ctx->now_ms >= replica->release_at_ms) {
-        leaderless_log_release(replica);
+        leaderless_save_state(replica);
     }
 }
 
@@ -793,6 +788,6 @@ void leaderless_log_let_go(struct leaderless_replica *replica, raft_index index)
 {
     drop_entries(replica, UINT64_MAX, index);
     if (replica->released < replica->first - 1) {
-        leaderless_log_release(replica);
+        leaderless_save_state(replica);
     }
 }

@@ -150,10 +150,8 @@ bool leaderless_replica_is_member(const struct leaderless_replica *replica);
 /* ---- replica_log.c ---- */
 
 struct leaderless_state leaderless_state_of(const struct leaderless_replica *replica);
-/* Writes it, and lets the log forget the entries that the replica has dropped. */
+/* Logs the state, releases the log's dropped entries, and puts off the next periodic save. */
 void leaderless_save_state(struct leaderless_replica *replica);
-/* The same, and puts off the next periodic save. */
-void leaderless_log_release(struct leaderless_replica *replica);
 /* Takes the payload. The stream of a LEADERLESS_ENTRY_WRITE's origin has been told
  * (leaderless_write, _take).
  */

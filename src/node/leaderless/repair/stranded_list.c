@@ -294,7 +294,7 @@ bool stranded_list_update(struct stranded_list *list)
     const bool was_stalled = list->is_stalled;
     free_list(list);
     if (was_stalled) {
-        leaderless_log_release(replica); /* Its STATE record spares the next start a scan. */
+        leaderless_save_state(replica); /* Its STATE record spares the next start a scan. */
     }
     return false;
 }

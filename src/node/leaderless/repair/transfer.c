@@ -358,7 +358,7 @@ static void finish(struct leaderless_replica *replica, const struct vector *upto
     if (replica->resume.current.place != 0 || replica->resume.earlier.place != 0) {
         replica->resume = (struct transfer_resume){0};
         replica->transfer_at_ms = replica->ctx->now_ms + SETTLE_MS;
-        leaderless_log_release(replica);
+        leaderless_save_state(replica);
     }
     transfer_stop(replica);
 }
@@ -390,7 +390,7 @@ static void note_position(struct leaderless_replica *replica)
     }
     if (transfer->is_resumable) {
         replica->resume.current = transfer->position;
-        leaderless_log_release(replica); /* The position follows its pages in the log. */
+        leaderless_save_state(replica); /* The position follows its pages in the log. */
     }
 }
 
