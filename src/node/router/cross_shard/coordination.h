@@ -73,7 +73,8 @@ struct coordination {
     uint64_t renewed_ms;       /* When that round began. */
     uint64_t moved_ms;         /* When its place in the queue last changed; 0 = it is not queued. */
     uint64_t yields_at_ms; /* When its grant gives way to a compaction that it holds back; or 0. */
-    uint32_t memory_wait_ms; /* Added to its deadline. */
+    uint32_t renewal_delay_ms; /* Added to the time between its renewals, and to its patience. */
+    uint32_t memory_wait_ms;   /* Added to its deadline. */
     bool awaits_memory;
     bool takes_locks;
     bool awaits_grants; /* This attempt sends ACQUIRE and AWAIT in place of LOCK. */

@@ -12,12 +12,17 @@
 #define REPEAT_MS 10
 /* After this many rounds that found new keys, a timeout is attributed to them. */
 #define KEY_ROUNDS_MANY 16
-/* Waiting for memory extends a deadline as far as a script may, and by at least this much. */
+/* Waiting for memory extends a deadline as far as a script may, and by at least this much. It has
+ * its own allowance, because the same compactions use up that for busy shards (DELAY_BUSY). */
 #define MEMORY_WAIT_MS 20000
 /* The longest time for which its grant holds a compaction back. */
 #define HOLD_COMPACTION_MS 500
 /* While the caches are small, renewals wait for flushes, and an abort would lose all its rows. */
 #define LARGE_PATIENCE_FACTOR 8
+/* After a renewal of this length, the next one may outlast a claim for memory. */
+#define SLOW_RENEWAL_MS (LEDGER_LAPSE_TICKS * LEDGER_TICK_MS / 2)
+/* Locks outlive a crashed coordinator by up to this much more. */
+#define RENEWAL_DELAY_MS_MAX 20000
 
 static uint64_t now_ms_of(const struct coordination *transaction)
 {
@@ -503,7 +508,22 @@ static bool needs_renewal(const struct coordination *transaction)
     return transaction->takes_locks && !is_pause(transaction) && !has_just_renewed(transaction) &&
            (has_staged_since_renewal(transaction) ||
             now_ms_of(transaction) - transaction->renewed_ms >=
-                transaction->coordinator->host->patience_ms / 2);
+                transaction->coordinator->host->patience_ms / 2 + transaction->renewal_delay_ms);
+}
+
+/* A transaction cannot poll its claim for memory during a renewal. If that is slow, the claim
+ * lapses and the next compaction overtakes it. So the time between such renewals doubles until a
+ * whole wait fits into it. Call this before a renewal, which tells the shards of the longer
+ * patience. */
+static void back_off_renewals(struct coordination *transaction)
+{
+    const uint64_t latency_ms = transaction->transfer.latency_ms;
+    if (transaction->awaits_memory && latency_ms >= SLOW_RENEWAL_MS) {
+        const uint32_t delay_ms = (uint32_t)min_u64(
+            2 * max_u64(transaction->renewal_delay_ms, latency_ms), RENEWAL_DELAY_MS_MAX);
+        transaction->head.patience_ms += delay_ms - transaction->renewal_delay_ms;
+        transaction->renewal_delay_ms = delay_ms;
+    }
 }
 
 static void go_on(struct coordination *transaction)
@@ -525,6 +545,7 @@ static void go_on(struct coordination *transaction)
     } else if (workspace->long_script != NULL) {
         (needs_renewal(transaction) ? renew_for_script : run)(transaction);
     } else if (needs_renewal(transaction)) {
+        back_off_renewals(transaction);
         ask_for_rows(transaction, true);
     } else if (!reserve_memory(transaction)) {
         await_memory(transaction);
