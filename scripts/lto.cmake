@@ -13,8 +13,8 @@ if(QUORATE_LTO AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_BUILD_TYPE STREQ
     core/cluster/map.c core/cluster/placement.c core/cluster/slot.c core/hlc/hlc.c
     core/leaderless/token.c core/raft/log.c core/raft/raft.c core/raft/read_index.c
     wire/resp.c
-    store/memtable.c store/row_*.c store/table.c store/wal.c store/wal_format.c
-    store/wal_index.c
+    store/memtable.c store/row_*.c store/table.c store/table_get.c store/wal.c
+    store/wal_format.c store/wal_index.c
     db/command.c db/key_spec.c db/parse.c db/reply.c db/reply_outcome.c db/request.c
     db/transaction.c
     db/machine/expiry.c db/machine/handover.c db/machine/keys.c db/machine/layout.c

@@ -5,7 +5,7 @@
 #include "base/inline.h"
 #include "base/min_max.h"
 #include "base/os/heap.h"
-#include "store/table_reader.h"
+#include "store/table_private.h"
 
 /* A layer is sealed when it has this part of the memory. */
 #define SHARES 4
@@ -19,14 +19,10 @@
 #define HASH_PART 4
 /* Nor beyond this size, or 12 million keys: the event loop waits while it grows or is swept. */
 #define HASH_SIZE_MAX ((size_t)256 * 1024 * 1024)
-/* The cache counts as full until it has lost this part of the keys of its last eviction. */
-#define FULL_PART 8
 /* Eviction would search long for rows that take less than this part of the memory. */
 #define EVICTABLE_PART 32
 /* Operations whose slots and rows are fetched from memory together instead of one by one. */
 #define PREFETCH_COUNT 16
-/* A value is large from this size on, and one of a quarter of that may stand for its deletion. */
-#define LARGE_SIZE 1024
 /* Taken to be freed by deleting a row that no layer has, and a range. */
 #define UNKNOWN_ROW_SIZE   4096
 #define UNKNOWN_RANGE_SIZE ((size_t)1024 * 1024)
@@ -37,44 +33,9 @@
 
 _Static_assert(SHARES <= TABLE_LAYERS_MAX, "a snapshot holds all unflushed layers");
 
-struct table {
-    struct engine engine; /* First, so that a struct engine is a struct table. */
-    struct engine *below;
-    struct table_options options;
-    struct memtable *layers[TABLE_LAYERS_MAX]; /* Held; newest first, which is the active one. */
-    struct row_cache cache;
-    size_t sealed_count;       /* Behind the active one, not flushed yet. Invariant: < SHARES. */
-    struct memtable *flushing; /* The oldest sealed one, while the flusher has it. */
-    struct memtable **pinned;  /* Owned array, each held: flushed, but a snapshot reads it. */
-    size_t pinned_count;
-    size_t pinned_size; /* Their bytes. */
-    /* Held, and pinned: flushed, but the cache may still have rows that its ranges hide. */
-    struct memtable *sweeping;
-    struct buf vacant_from;          /* Owned, like the next: the range of table_vacate. */
-    struct buf vacant_to;            /* Empty = there is none. */
-    const struct memtable *vacating; /* The layer with its deletion, until that is swept. */
-    bool wants_flush;                /* Of the active one, as soon as the flusher is free. */
-    bool is_stalled;
-    bool has_ranges;     /* False only if no layer, nor `sweeping`, has a deleted range. */
-    bool has_read_large; /* Since the last write. */
-    int failure;
-    size_t full_key_count; /* At the last eviction, if more memory would have avoided it; else 0. */
-    size_t grace_size;
-    uint64_t grace_until; /* Writes do not wait while stats.written is below this. */
-    struct table_stats stats;
-    struct table_scans scans;
-    struct layer_lock lock;
-};
-
-static struct table *table_of(struct engine *engine)
-{
-    return (struct table *)(void *)engine;
-}
-
 /* ---- layers ---- */
 
-/* The hash, and what snapshots keep alive, make the layers smaller, down to a quarter. */
-static size_t share_of(const struct table *table)
+size_t table_share(const struct table *table)
 {
     const size_t max = table->options.memory_max;
     const size_t taken = table->pinned_size + row_cache_hash_size(&table->cache);
@@ -125,18 +86,12 @@ static void release_pinned(struct table *table)
     }
 }
 
-static bool is_vacant(const struct table *table, struct bytes key)
-{
-    return buf_size(&table->vacant_to) > 0 &&
-           bytes_compare(key, buf_bytes(&table->vacant_to)) < 0 &&
-           bytes_compare(key, buf_bytes(&table->vacant_from)) >= 0;
-}
-
 /* True when the row leaves the hash. One that a snapshot may read goes with its layer. */
 static bool sweep_row(void *context, struct row *row)
 {
     struct table *table = context;
-    const bool is_vacated = table->sweeping == table->vacating && is_vacant(table, row_key(row));
+    const bool is_vacated =
+        table->sweeping == table->vacating && table_is_vacant(table, row_key(row));
     if (!is_vacated && !memtable_hides(table->sweeping, row)) {
         return false;
     }
@@ -220,9 +175,7 @@ static struct layer_sizes layer_sizes_of(const struct table *table)
     return sizes;
 }
 
-/* Frees rows that no layer has until the memory is within its bound, and the hash takes `more` keys
- * without growing beyond its part. */
-Q_NOINLINE static void evict(struct table *table, size_t more)
+Q_NOINLINE void table_evict(struct table *table, size_t more)
 {
     struct row_cache *cache = &table->cache;
     const size_t max = table->options.memory_max;
@@ -268,19 +221,19 @@ static bool is_due(const struct table *table)
     const struct memtable *active = table->layers[0];
     const size_t size = memtable_size(active);
     const bool is_hot = memtable_rewritten_count(active) > memtable_key_count(active) / HOT_PART;
-    return size >= (is_hot ? share_of(table) / 2 * HOT_HALF_SHARES : share_of(table));
+    return size >= (is_hot ? table_share(table) / 2 * HOT_HALF_SHARES : table_share(table));
 }
 
-/* After `advance`: the active layer takes no more until a flush has ended. */
+/* After table_advance: the active layer takes no more until a flush has ended. */
 static bool is_full(const struct table *table)
 {
     return table->sealed_count > 0 &&
-           (is_due(table) || unflushed_memory(table) >= SHARES * share_of(table));
+           (is_due(table) || unflushed_memory(table) >= SHARES * table_share(table));
 }
 
 static enum flusher_need need_of(const struct table *table)
 {
-    const bool is_short = unflushed_memory(table) > (SHARES - 1) * share_of(table);
+    const bool is_short = unflushed_memory(table) > (SHARES - 1) * table_share(table);
     return table->sealed_count > 1 || is_short || table->vacating != NULL ? FLUSHER_SOON
                                                                           : FLUSHER_ANY_TIME;
 }
@@ -298,9 +251,7 @@ static int flush_layer(void *argument)
     return err == Q_OK ? table->below->ops->flush(table->below, true) : err;
 }
 
-/* Takes note of a job that has ended (`wait` until it has), seals what is due and may be, and
- * starts the next job. Returns the failure of any flush so far. */
-static int advance(struct table *table, bool wait)
+int table_advance(struct table *table, bool wait)
 {
     const struct flusher *flusher = &table->options.flusher;
     if (table->flushing != NULL &&
@@ -331,38 +282,11 @@ static int table_flush(struct engine *engine, bool wait)
 {
     struct table *table = table_of(engine);
     table->wants_flush = memtable_is_dirty(table->layers[0]);
-    int err = advance(table, false);
+    int err = table_advance(table, false);
     while (wait && err == Q_OK && table->flushing != NULL) {
-        err = advance(table, true);
+        err = table_advance(table, true);
     }
     return err;
-}
-
-Q_NOINLINE static bool ranges_hide(const struct table *table,
-                                   struct bytes key,
-                                   const struct row *row)
-{
-    for (size_t i = 0; i <= table->sealed_count; i++) {
-        const struct memtable *layer = table->layers[i];
-        if (memtable_has_ranges(layer) &&
-            (row != NULL ? memtable_hides(layer, row)
-                         : memtable_hides_until(layer, key, MEMTABLE_NOW).size > 0)) {
-            return true;
-        }
-    }
-    return row != NULL && table->sweeping != NULL && memtable_hides(table->sweeping, row);
-}
-
-/* Whether a deleted range hides the key, whose newest row this is (NULL = it has none). */
-static bool is_hidden(const struct table *table, struct bytes key, const struct row *row)
-{
-    return table->has_ranges && ranges_hide(table, key, row);
-}
-
-static bool has_value(const struct table *table, const struct row *row)
-{
-    return (row->kind == ROW_VALUE || row->kind == ROW_CACHED) &&
-           !is_hidden(table, row_key(row), row);
 }
 
 /* By a put or deletion of the key whose newest row is `old`. */
@@ -375,9 +299,9 @@ static size_t freed_by(const struct table *table,
         return 0;
     }
     if (old == NULL) {
-        return is_put || is_hidden(table, operation->key, NULL) ? 0 : UNKNOWN_ROW_SIZE;
+        return is_put || table_hides(table, operation->key, NULL) ? 0 : UNKNOWN_ROW_SIZE;
     }
-    const bool is_below = !memtable_has(table->layers[0], old) && has_value(table, old);
+    const bool is_below = !memtable_has(table->layers[0], old) && table_has_value(table, old);
     return is_below && (!is_put || old->value_size >= LARGE_SIZE)
                ? (size_t)old->key_size + old->value_size
                : 0;
@@ -412,7 +336,7 @@ Q_FLATTEN static void write_few(struct table *table,
     if (table->scans.gaps.count + table->scans.gaps_below.count > 0) {
         update_gaps(&table->scans, operations, count);
     }
-    evict(table, count);
+    table_evict(table, count);
     row_cache_reserve(&table->cache, count);
     uint64_t hashes[PREFETCH_COUNT];
     for (size_t i = 0; i < count; i++) {
@@ -448,10 +372,10 @@ static int table_write(struct engine *engine,
                        size_t count)
 {
     struct table *table = table_of(engine);
-    int err = advance(table, false);
+    int err = table_advance(table, false);
     while (err == Q_OK && is_full(table) && table->stats.written >= table->grace_until) {
         note_stall(table);
-        err = advance(table, true);
+        err = table_advance(table, true);
     }
     for (size_t done = 0; done < count && err == Q_OK; done += PREFETCH_COUNT) {
         const size_t left = count - done;
@@ -461,124 +385,7 @@ static int table_write(struct engine *engine,
     return err;
 }
 
-/* ---- reading ---- */
-
-static struct engine_value pin(struct row *row)
-{
-    row->pin_count++;
-    return (struct engine_value){.bytes = row_value(row), .pin = row};
-}
-
-/* A value that is in no cache, and goes when it is released. */
-Q_NOINLINE static struct engine_value copy_of(struct table *table, struct bytes value)
-{
-    struct row *row = row_cache_new_row(&table->cache, (struct bytes){0}, value.size);
-    row_set(row, ROW_CACHED, value, 0);
-    const struct engine_value copy = pin(row);
-    row_cache_free(&table->cache, row);
-    return copy;
-}
-
-/* Keeps what the engine below said of a key that has no row. */
-static struct row *remember(
-    struct table *table, uint64_t hash, struct bytes key, enum row_kind kind, struct bytes value)
-{
-    struct row_cache *cache = &table->cache;
-    evict(table, 1);
-    row_cache_reserve(cache, 1);
-    struct row *row = row_cache_new_row(cache, key, value.size);
-    row_set(row, kind, value, memtable_epoch(table->layers[0]));
-    row_cache_put(cache, row_cache_find(cache, hash, key), hash, row);
-    return row;
-}
-
-Q_NOINLINE static int get_from_below(struct table *table,
-                                     uint64_t hash,
-                                     struct bytes key,
-                                     struct engine_value *out_value)
-{
-    table->stats.misses++;
-    struct engine_value value;
-    const int err = engine_get(table->below, key, &value);
-    const bool may_cache = !is_vacant(table, key);
-    if (err == Q_ENOTFOUND && may_cache) {
-        (void)remember(table, hash, key, ROW_ABSENT, (struct bytes){0});
-    }
-    if (err != Q_OK) {
-        return err;
-    }
-    const size_t full = table->full_key_count;
-    table->stats.capacity_misses += full > 0 && table->cache.key_count >= full - full / FULL_PART;
-    table->has_read_large |= value.bytes.size >= LARGE_SIZE;
-    (void)advance(table, false); /* What can be read is right, whatever became of a flush. */
-    *out_value = may_cache && value.bytes.size <= share_of(table)
-                     ? pin(remember(table, hash, key, ROW_CACHED, value.bytes))
-                     : copy_of(table, value.bytes);
-    engine_value_release(table->below, &value);
-    return Q_OK;
-}
-
-Q_FLATTEN static int table_get(struct engine *engine,
-                               struct bytes key,
-                               struct engine_value *out_value)
-{
-    struct table *table = table_of(engine);
-    const uint64_t hash = row_cache_hash(&table->cache, key);
-    struct row *row = row_cache_find_to_read(&table->cache, hash, key);
-    if (row == NULL && engine_may_have(table->below, key) && !is_hidden(table, key, NULL)) {
-        return get_from_below(table, hash, key, out_value);
-    }
-    table->stats.hits++;
-    if (row == NULL) {
-        return Q_ENOTFOUND;
-    }
-    row->is_used = true;
-    if (!has_value(table, row)) {
-        return Q_ENOTFOUND;
-    }
-    table->has_read_large |= row->value_size >= LARGE_SIZE;
-    *out_value = row->pin_count < ROW_PINS_MAX ? pin(row) : copy_of(table, row_value(row));
-    return Q_OK;
-}
-
-Q_FLATTEN static void table_prefetch(struct engine *engine, const struct bytes *keys, size_t count)
-{
-    const struct table *table = table_of(engine);
-    Q_CHECK(count <= ENGINE_PREFETCH_MAX);
-    uint64_t hashes[ENGINE_PREFETCH_MAX];
-    for (size_t i = 0; i < count; i++) {
-        hashes[i] = row_cache_hash(&table->cache, keys[i]);
-    }
-    for (uint32_t missing = row_cache_prefetch(&table->cache, hashes, count); missing != 0;
-         missing &= missing - 1) {
-        engine_prefetch(table->below, &keys[__builtin_ctz(missing)], 1);
-    }
-}
-
-static int table_get_persisted(struct engine *engine,
-                               struct bytes key,
-                               struct engine_value *out_value)
-{
-    struct table *table = table_of(engine);
-    int err = advance(table, false);
-    if (err == Q_OK) {
-        err = table->below->ops->get_persisted(table->below, key, out_value);
-    }
-    if (err == Q_OK) {
-        struct engine_value below = *out_value;
-        *out_value = copy_of(table, below.bytes);
-        engine_value_release(table->below, &below);
-    }
-    return err;
-}
-
-static void table_value_release(struct engine_value *value)
-{
-    if (value->pin != NULL) {
-        row_unpin(value->pin);
-    }
-    *value = (struct engine_value){.pin = NULL};
-}
+/* ---- snapshots ---- */
 
 static struct engine_snapshot *new_snapshot(struct engine *engine)
 {
@@ -601,25 +408,6 @@ static void free_snapshot(struct engine *engine, struct engine_snapshot *snapsho
 {
     (void)engine;
     table_snapshot_free(snapshot);
-}
-
-static int table_get_at(struct engine *engine,
-                        struct engine_snapshot *snapshot,
-                        struct bytes key,
-                        struct engine_value *out_value)
-{
-    struct table *table = table_of(engine);
-    table->scans.rows++;
-    struct engine_value found;
-    const int err = table_snapshot_get(snapshot, key, &found);
-    if (err != Q_OK) {
-        return err;
-    }
-    *out_value = copy_of(table, found.bytes);
-    if (found.pin != NULL) {
-        engine_value_release(table->below, &found);
-    }
-    return Q_OK;
 }
 
 static struct engine_iterator *new_iterator(struct engine *engine,
@@ -719,8 +507,8 @@ struct table_stats table_stats(const struct engine *engine)
 
 void table_poll(struct engine *engine)
 {
-    (void)advance(table_of(engine), false); /* A failure stays, for the next write. */
-    evict(table_of(engine), 0);
+    (void)table_advance(table_of(engine), false); /* A failure stays, for the next write. */
+    table_evict(table_of(engine), 0);
 }
 
 void table_resize(struct engine *engine, size_t memory_max)
@@ -732,7 +520,7 @@ void table_resize(struct engine *engine, size_t memory_max)
 bool table_is_stalled(struct engine *engine)
 {
     struct table *table = table_of(engine);
-    if (!is_full(table) || advance(table, false) != Q_OK || !is_full(table)) {
+    if (!is_full(table) || table_advance(table, false) != Q_OK || !is_full(table)) {
         table->grace_until = table->stats.written + table->grace_size;
         return false;
     }
@@ -753,9 +541,9 @@ int table_vacate(struct engine *engine, struct bytes from, struct bytes to, bool
         table->vacating = table->layers[0];
         table->wants_flush = true;
     }
-    int err = advance(table, false);
+    int err = table_advance(table, false);
     for (size_t i = 0; err == Q_OK && table->vacating != NULL && (wait || i < VACATE_SWEEPS); i++) {
-        err = advance(table, wait);
+        err = table_advance(table, wait);
     }
     return err == Q_OK && table->vacating != NULL ? Q_EAGAIN : err;
 }
