@@ -8,6 +8,7 @@
 #include "node/background/pacer.h"
 #include "node/router/fetching.h"
 #include "sim/world/draw.h"
+#include "sim/world/engine.h"
 #include "sim/world/world.h"
 #include "sim/world/wrapped_engine.h"
 
@@ -217,6 +218,8 @@ static void start(void *context, struct fetch *fetch)
         usual_us * (is_ill ? prng_between(&world->prng, 1, FETCH_SLOW_FACTOR) : 1);
     if (fetch->run != NULL) {
         start_slice(cold, fetch, takes_us);
+    } else if (!fetch->miss.is_scan) {
+        sim_engine_fetch(cold->wrapped.inner, fetch->miss.key);
     }
     list_append(&cold->fetches, &fetch->link);
     events_push(&world->events, (struct event){.at_us = world->now_us + 10 + takes_us,
@@ -278,6 +281,7 @@ void cold_engine_fetched(struct host *host)
     if (fetch->run != NULL) {
         end_slice(cold, fetch);
     }
+    sim_engine_deliver_fetched(cold->wrapped.inner);
     router_fetched(host->node->router, fetch);
     host_touch(host);
 }

@@ -9,12 +9,14 @@
 #include "sim/audit/digest.h"
 #include "sim/world/draw.h"
 #include "sim/world/wrapped_engine.h"
+#include "store/fetched_rows.h"
 #include "store/table.h"
 
 struct sim_engine {
     struct wrapped_engine wrapped; /* Around `memory`, or a table in front of that, owned. */
     struct engine *memory;         /* Owned. */
     uint32_t table_memory;
+    struct fetched_rows fetched;
     int (*job)(void *argument); /* Of the table's flusher; NULL: it has run. */
     void *job_argument;
     int job_result;
@@ -67,6 +69,7 @@ static void open_table(struct sim_engine *sim)
 
 static void close_table(struct sim_engine *sim)
 {
+    fetched_rows_deinit(&sim->fetched);
     if (sim->wrapped.inner != sim->memory) {
         sim->wrapped.inner->ops->close(sim->wrapped.inner);
     }
@@ -214,6 +217,22 @@ struct engine *sim_engine_copy(struct engine *engine)
     Q_CHECK(inner->ops->flush(inner, true) == Q_OK);
     of(copy)->is_off = true;
     return copy;
+}
+
+void sim_engine_fetch(struct engine *engine, struct bytes key)
+{
+    struct sim_engine *sim = of(engine);
+    struct engine_value value;
+    if (sim->table_memory > 0 && engine_get(sim->memory, key, &value) == Q_OK) {
+        const struct table_offer row = {table_below_version(sim->wrapped.inner), key, value.bytes};
+        (void)fetched_rows_add(&sim->fetched, row); /* The read finds a dropped row below. */
+        engine_value_release(sim->memory, &value);
+    }
+}
+
+void sim_engine_deliver_fetched(struct engine *engine)
+{
+    fetched_rows_deliver(&of(engine)->fetched, of(engine)->wrapped.inner);
 }
 
 void sim_engine_rot(struct engine *engine, uint64_t which, uint64_t of_count)

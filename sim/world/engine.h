@@ -20,6 +20,10 @@ struct engine *sim_engine_new(uint64_t seed,
 void sim_engine_free(struct engine *engine);
 /* What it holds now, all of it persistent; it is off. The caller owns it: sim_engine_free. */
 struct engine *sim_engine_copy(struct engine *engine);
+/* Reads the key's row from below the table, if there is one, as a fetch thread does. */
+void sim_engine_fetch(struct engine *engine, struct bytes key);
+/* Offers the rows of sim_engine_fetch to the table. They may be outdated by now. */
+void sim_engine_deliver_fetched(struct engine *engine);
 /* From now on a part of its keys (the `which`-th of `of_count` parts) reads as Q_ECORRUPT. No
  * parts: all is well. */
 void sim_engine_rot(struct engine *engine, uint64_t which, uint64_t of_count);

@@ -8,6 +8,7 @@
 #include "node/node.h"
 #include "node/router/fetching.h"
 #include "server/allocator.h"
+#include "store/fetched_rows.h"
 #include "store/rocks_below_table.h"
 #include "store/rocks_fetch.h"
 
@@ -25,6 +26,7 @@
 
 struct fetch_threads {
     struct fetcher fetcher;
+    struct engine *table;
     struct engine *rocks;
     struct node *const *node;
     uv_async_t wakeup;
@@ -37,6 +39,7 @@ struct fetch_threads {
     /* Under the mutex. */
     struct list waiting;
     struct list done;
+    struct fetched_rows rows;
     bool is_closing;
 };
 
@@ -83,6 +86,23 @@ static void run_slice(struct fetch *fetch)
     }
 }
 
+/* Loads what a read has missed. False if the read would miss it again. */
+static bool load(struct fetch_threads *threads, const struct fetch *fetch)
+{
+    const uint64_t version = table_below_version(threads->table);
+    struct engine_value value;
+    const bool is_read = rocks_fetch(threads->rocks, &fetch->miss, fetch->ahead, &value);
+    bool is_offered = false;
+    if (value.pin != NULL) {
+        (void)pthread_mutex_lock(&threads->mutex);
+        is_offered = fetched_rows_add(&threads->rows,
+                                      (struct table_offer){version, fetch->miss.key, value.bytes});
+        (void)pthread_mutex_unlock(&threads->mutex);
+    }
+    engine_value_release(threads->rocks, &value);
+    return is_read && (is_offered || rocks_has_cached(threads->rocks, &fetch->miss));
+}
+
 /* With the mutex, which is let go meanwhile. */
 static void run_first(struct fetch_threads *threads)
 {
@@ -93,7 +113,7 @@ static void run_first(struct fetch_threads *threads)
     if (fetch->run != NULL) {
         run_slice(fetch);
     } else {
-        fetch->has_failed = !rocks_fetch(threads->rocks, &fetch->miss, fetch->ahead);
+        fetch->has_failed = !load(threads, fetch);
     }
     (void)pthread_mutex_lock(&threads->mutex);
     fetch->is_running = false;
@@ -119,6 +139,7 @@ static void *run(void *context)
     return NULL;
 }
 
+/* The next fetch that has ended, whose row has been offered to the table; NULL = none. */
 static struct fetch *take_done(struct fetch_threads *threads)
 {
     (void)pthread_mutex_lock(&threads->mutex);
@@ -126,7 +147,10 @@ static struct fetch *take_done(struct fetch_threads *threads)
     if (link != NULL) {
         list_remove(link);
     }
+    struct fetched_rows rows = threads->rows;
+    threads->rows = (struct fetched_rows){0};
     (void)pthread_mutex_unlock(&threads->mutex);
+    fetched_rows_deliver(&rows, threads->table);
     return link != NULL ? LIST_ITEM(link, struct fetch, link) : NULL;
 }
 
@@ -195,15 +219,18 @@ static void closed(uv_handle_t *handle)
     (void)pthread_cond_destroy(&threads->has_work);
     (void)pthread_cond_destroy(&threads->has_result);
     (void)pthread_mutex_destroy(&threads->mutex);
+    fetched_rows_deinit(&threads->rows);
     heap_free(threads);
 }
 
 struct fetch_threads *fetch_threads_new(struct loop *loop,
+                                        struct engine *table,
                                         struct engine *rocks,
                                         struct node *const *node)
 {
     struct fetch_threads *threads = heap_alloc(sizeof *threads);
     threads->fetcher = (struct fetcher){threads, is_slow, begin_try, end_try, start, cancel};
+    threads->table = table;
     threads->rocks = rocks;
     threads->node = node;
     list_init(&threads->waiting);

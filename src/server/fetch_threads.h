@@ -1,5 +1,5 @@
-/* The node's fetcher (node/env.h): threads that read missed blocks into RocksDB's cache, and run
- * the slices of bulk scans.
+/* The node's fetcher (node/env.h): threads that load missed rows and blocks into the caches, and
+ * run the slices of bulk scans.
  *
  * They start when they are needed. libuv's pool is not used: it has four threads, and name lookups
  * and password hashes would queue behind the disk.
@@ -13,8 +13,10 @@
 
 struct fetch_threads;
 
-/* `rocks` is borrowed, and so is `node`, where the node will be. The caller owns the result. */
+/* Borrows `table`, `rocks` below it, and `node`, where the node will be. The caller owns the
+ * result. */
 struct fetch_threads *fetch_threads_new(struct loop *loop,
+                                        struct engine *table,
                                         struct engine *rocks,
                                         struct node *const *node);
 /* Borrowed until fetch_threads_close. */

@@ -325,7 +325,8 @@ static int open_engines(struct server *server, uint64_t hash_seed, char *error, 
         server->table->ingester =
             rocks_ingester_new(server->table, server->rocks, server->config.data_directory,
                                flush_thread_init(&server->ingest_thread));
-        server->fetch_threads = fetch_threads_new(server->loop, server->rocks, &server->node);
+        server->fetch_threads =
+            fetch_threads_new(server->loop, server->table, server->rocks, &server->node);
     }
     return result;
 }

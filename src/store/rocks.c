@@ -148,26 +148,29 @@ static rocksdb_readoptions_t *new_read_options(int tier)
     return read;
 }
 
+/* Returns RocksDB's text of an error, or NULL. `out_value` has a pin only if the key was found. */
+static char *look_up(const struct rocks *rocks,
+                     const rocksdb_readoptions_t *read,
+                     struct bytes key,
+                     struct engine_value *out_value)
+{
+    char *text = NULL;
+    rocksdb_pinnableslice_t *pin =
+        rocksdb_get_pinned(rocks->db, read, text_of(key), key.size, &text);
+    size_t size = 0;
+    const char *data = pin != NULL ? rocksdb_pinnableslice_value(pin, &size) : NULL;
+    *out_value = (struct engine_value){.bytes = bytes_of(data, size), .pin = pin};
+    return text;
+}
+
 static int get_with(struct engine *engine,
                     const rocksdb_readoptions_t *read,
                     struct bytes key,
                     struct engine_value *out_value)
 {
-    char *text = NULL;
-    rocksdb_pinnableslice_t *pin =
-        rocksdb_get_pinned(rocks_of(engine)->db, read, text_of(key), key.size, &text);
-    const int err = take_error(text, rocks_of(engine)->read_error);
-    if (err != Q_OK) {
-        rocksdb_pinnableslice_destroy(pin);
-        return err;
-    }
-    if (pin == NULL) {
-        return Q_ENOTFOUND;
-    }
-    size_t size = 0;
-    const char *data = rocksdb_pinnableslice_value(pin, &size);
-    *out_value = (struct engine_value){.bytes = bytes_of(data, size), .pin = pin};
-    return Q_OK;
+    struct rocks *rocks = rocks_of(engine);
+    const int err = take_error(look_up(rocks, read, key, out_value), rocks->read_error);
+    return err == Q_OK && out_value->pin == NULL ? Q_ENOTFOUND : err;
 }
 
 static void note_miss(struct attempt *attempt, struct engine_miss miss)
@@ -676,34 +679,33 @@ static char *fetch_rows(struct rocks *rocks, const struct engine_miss *miss, siz
     return text;
 }
 
-static char *fetch_key(struct rocks *rocks, const rocksdb_readoptions_t *read, struct bytes key)
-{
-    char *text = NULL;
-    rocksdb_pinnableslice_destroy(
-        rocksdb_get_pinned(rocks->db, read, text_of(key), key.size, &text));
-    return text;
-}
-
-bool rocks_fetch(struct engine *engine, const struct engine_miss *miss, size_t ahead)
+bool rocks_fetch(struct engine *engine,
+                 const struct engine_miss *miss,
+                 size_t ahead,
+                 struct engine_value *out_value)
 {
     struct rocks *rocks = rocks_of(engine);
     struct read_timer timer = {0};
     read_timer_begin(&timer);
-    char *text = miss->is_scan ? NULL : fetch_key(rocks, rocks->read, miss->key);
+    *out_value = (struct engine_value){.pin = NULL};
+    char *text = miss->is_scan ? NULL : look_up(rocks, rocks->read, miss->key, out_value);
     if (text == NULL && ahead > 0) {
         const size_t most = rocks->cache_size / AHEAD_PART + 1;
         text = fetch_rows(rocks, miss, ahead < most ? ahead : most, READ_TIER_ALL);
     }
     read_timer_end(&timer, &rocks->speed);
     disk_speed_note_handoff(&rocks->speed);
-    if (text == NULL) {
-        /* The cache does not keep a block that is larger than one of its shards. */
-        text = miss->is_scan ? fetch_rows(rocks, miss, 0, READ_TIER_CACHE)
-                             : fetch_key(rocks, rocks->read_cached, miss->key);
-    }
-    const bool is_done = text == NULL;
-    rocksdb_free(text);
-    return is_done;
+    return rocks_error_code(text) == Q_OK;
+}
+
+bool rocks_has_cached(struct engine *engine, const struct engine_miss *miss)
+{
+    struct rocks *rocks = rocks_of(engine);
+    struct engine_value value = {.pin = NULL};
+    char *text = miss->is_scan ? fetch_rows(rocks, miss, 0, READ_TIER_CACHE)
+                               : look_up(rocks, rocks->read_cached, miss->key, &value);
+    rocks_value_release(&value);
+    return rocks_error_code(text) == Q_OK;
 }
 
 struct rocks_reads rocks_reads_of_thread(void)

@@ -17,8 +17,14 @@ void rocks_begin_try(struct engine *engine);
 /* True when one has failed so. `out_miss` is the first, borrowed until the next try. */
 bool rocks_end_try(struct engine *engine, struct engine_miss *out_miss);
 /* From any thread: brings the missed block into the cache, and about `ahead` bytes of the rows
- * behind it. False when that failed, or the cache has not kept the block: another fetch would not
- * help, but the kernel's page cache has it now. */
-bool rocks_fetch(struct engine *engine, const struct engine_miss *miss, size_t ahead);
+ * behind it. False when that failed. `out_value` has a pin if a get had missed and its key exists;
+ * the caller releases it in any case. */
+bool rocks_fetch(struct engine *engine,
+                 const struct engine_miss *miss,
+                 size_t ahead,
+                 struct engine_value *out_value);
+/* From any thread: whether the cache has the missed block. It does not keep one that is larger than
+ * one of its shards. Another fetch would not help then, but the kernel's page cache has it. */
+bool rocks_has_cached(struct engine *engine, const struct engine_miss *miss);
 
 #endif

@@ -138,6 +138,7 @@ static void note_flushed(struct table *table)
         table->cache.sweep_at = 0;
     }
     table_scans_note_flush(&table->scans, layer);
+    atomic_fetch_add(&table->below_version, 1);
     table->sealed_count--;
     drop_layer(table, layer);
 }
@@ -554,6 +555,7 @@ void table_end_vacancy(struct engine *engine)
     buf_deinit(&table->vacant_from);
     buf_deinit(&table->vacant_to);
     reset_gaps(&table->scans, false);
+    atomic_fetch_add(&table->below_version, 1);
     table->vacating = NULL;
 }
 

@@ -62,10 +62,21 @@ struct table_stats {
     size_t freed; /* A guess of the bytes that the writes to the active layer make obsolete. */
 };
 
+/* A row that was read from the engine below, and not through the table. */
+struct table_offer {
+    uint64_t version; /* From table_below_version, before that read. */
+    struct bytes key;
+    struct bytes value;
+};
+
 /* `below` is borrowed; the flusher calls its write and flush while the owner reads. Closing the
  * table waits for the job under way and drops what is not flushed. Keys are below 64 KiB. */
 struct engine *table_new(struct engine *below, const struct table_options *options);
 struct table_stats table_stats(const struct engine *engine);
+/* Changes when the table learns of a change to the engine below. Any thread may call it. */
+uint64_t table_below_version(struct engine *engine);
+/* Caches a copy of the row, unless its key may have changed since it was read. */
+void table_offer(struct engine *engine, struct table_offer row);
 /* Takes note of a flush that has ended and starts the next, as a write would. */
 void table_poll(struct engine *engine);
 /* Changes `memory_max`. Frees flushed rows above it at once, and does not wait for the others. */

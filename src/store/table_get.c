@@ -48,6 +48,12 @@ static struct row *remember(
     return row;
 }
 
+static void count_found_below(struct table *table)
+{
+    const size_t full = table->full_key_count;
+    table->stats.capacity_misses += full > 0 && table->cache.key_count >= full - full / FULL_PART;
+}
+
 Q_NOINLINE static int get_from_below(struct table *table,
                                      uint64_t hash,
                                      struct bytes key,
@@ -63,8 +69,7 @@ Q_NOINLINE static int get_from_below(struct table *table,
     if (err != Q_OK) {
         return err;
     }
-    const size_t full = table->full_key_count;
-    table->stats.capacity_misses += full > 0 && table->cache.key_count >= full - full / FULL_PART;
+    count_found_below(table);
     table->has_read_large |= value.bytes.size >= LARGE_SIZE;
     (void)table_advance(table, false); /* What can be read is right, whatever became of a flush. */
     *out_value = may_cache && value.bytes.size <= table_share(table)
@@ -93,6 +98,26 @@ Q_FLATTEN int table_get(struct engine *engine, struct bytes key, struct engine_v
     table->has_read_large |= row->value_size >= LARGE_SIZE;
     *out_value = row->pin_count < ROW_PINS_MAX ? pin(row) : copy_of(table, row_value(row));
     return Q_OK;
+}
+
+uint64_t table_below_version(struct engine *engine)
+{
+    return atomic_load(&table_of(engine)->below_version);
+}
+
+/* A write leaves a row or a deleted range in the table until its flush has changed the version. So
+ * with the same version and neither of those, the engine below still has the newest value. */
+void table_offer(struct engine *engine, struct table_offer row)
+{
+    struct table *table = table_of(engine);
+    const uint64_t hash = row_cache_hash(&table->cache, row.key);
+    const bool is_current = row.version == table_below_version(engine) &&
+                            row_cache_find(&table->cache, hash, row.key)->row == NULL &&
+                            !table_hides(table, row.key, NULL) && !table_is_vacant(table, row.key);
+    if (is_current && row.value.size <= table_share(table)) {
+        count_found_below(table);
+        (void)remember(table, hash, row.key, ROW_CACHED, row.value);
+    }
 }
 
 Q_FLATTEN void table_prefetch(struct engine *engine, const struct bytes *keys, size_t count)

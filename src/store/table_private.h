@@ -5,6 +5,8 @@
 #include "store/table.h"
 #include "store/table_reader.h"
 
+#include <stdatomic.h>
+
 /* The cache counts as full until it has lost this part of the keys of its last eviction. */
 #define FULL_PART 8
 /* A value is large from this size on, and one of a quarter of that may stand for its deletion. */
@@ -34,6 +36,7 @@ struct table {
     size_t full_key_count; /* At the last eviction, if more memory would have avoided it; else 0. */
     size_t grace_size;
     uint64_t grace_until; /* Writes do not wait while stats.written is below this. */
+    _Atomic uint64_t below_version;
     struct table_stats stats;
     struct table_scans scans;
     struct layer_lock lock;

@@ -5,6 +5,7 @@
 #include "harness/temporary_directory.h"
 #include "harness/test.h"
 #include "server/flush_thread.h"
+#include "store/fetched_rows.h"
 #include "store/table.h"
 
 #include <glob.h>
@@ -179,6 +180,94 @@ static void scan_while_writing(struct prng *prng, struct engine *const pair[2])
         pair[i]->ops->snapshot_free(pair[i], snapshots[i]);
         REQUIRE(pair[i]->ops->flush(pair[i], false) == Q_OK);
     }
+}
+
+/* Reads a row below the table, as a fetch thread does. */
+static void fetch(const struct bench *bench, struct fetched_rows *rows, uint64_t number)
+{
+    char key[KEY_SIZE];
+    struct table_offer row = {table_below_version(bench->table), key_of(number, key), {0}};
+    struct engine_value value;
+    if (engine_get(bench->below, row.key, &value) == Q_OK) {
+        row.value = value.bytes;
+        REQUIRE(fetched_rows_add(rows, row));
+        engine_value_release(bench->below, &value);
+    }
+}
+
+TEST(a_fetched_row_is_read_without_a_second_lookup)
+{
+    struct bench bench;
+    bench_open(&bench);
+    REQUIRE(put(bench.below, 1, 7) == Q_OK);
+    struct fetched_rows rows = {0};
+    fetch(&bench, &rows, 1);
+    REQUIRE(put(bench.table, 2, 8) == Q_OK);
+    fetched_rows_deliver(&rows, bench.table);
+    EXPECT(get(bench.table, 1) == 7 && table_stats(bench.table).misses == 0);
+    bench_close(&bench);
+}
+
+TEST(a_fetched_row_never_replaces_a_write_or_a_deletion)
+{
+    struct bench bench;
+    bench_open(&bench);
+    struct engine *const pair[2] = {bench.table, memory_engine_new()};
+    struct prng prng;
+    prng_init(&prng, 2);
+    for (size_t round = 0; round < 150; round++) {
+        bench.may_flush = prng_chance(&prng, 1, 2);
+        struct fetched_rows rows = {0};
+        const uint64_t first = prng_below(&prng, KEYS);
+        for (uint64_t i = 0; i < 200; i++) {
+            fetch(&bench, &rows, (first + i) % KEYS);
+        }
+        for (uint64_t left = prng_below(&prng, 60); left > 0; left--) {
+            write_random(&prng, pair);
+        }
+        table_resize(bench.table, prng_chance(&prng, 1, 3) ? MEMORY / 8 : MEMORY);
+        table_resize(bench.table, MEMORY);
+        fetched_rows_deliver(&rows, bench.table);
+        for (uint64_t i = 0; i < 200; i++) {
+            REQUIRE(get(pair[0], (first + i) % KEYS) == get(pair[1], (first + i) % KEYS));
+        }
+    }
+    EXPECT(table_stats(bench.table).flushes > 0);
+    pair[1]->ops->close(pair[1]);
+    bench_close(&bench);
+}
+
+TEST(a_row_that_was_fetched_from_a_vacant_range_is_not_cached)
+{
+    struct bench bench;
+    bench_open(&bench);
+    char from[KEY_SIZE];
+    char to[KEY_SIZE];
+    REQUIRE(table_vacate(bench.table, key_of(0, from), key_of(9, to), true) == Q_OK);
+    REQUIRE(put(bench.below, 1, 7) == Q_OK);
+    struct fetched_rows rows = {0};
+    fetch(&bench, &rows, 1);
+    fetched_rows_deliver(&rows, bench.table);
+    fetch(&bench, &rows, 1);
+    REQUIRE(put(bench.below, 1, 8) == Q_OK);
+    table_end_vacancy(bench.table);
+    fetched_rows_deliver(&rows, bench.table);
+    EXPECT(get(bench.table, 1) == 8);
+    bench_close(&bench);
+}
+
+TEST(fetched_rows_take_bounded_memory)
+{
+    static const uint8_t value[FETCHED_VALUE_SIZE_MAX + 1];
+    struct table_offer row = {.key = bytes_of_text("key"), .value = bytes_of(value, sizeof value)};
+    struct fetched_rows rows = {0};
+    EXPECT(!fetched_rows_add(&rows, row));
+    row.value.size--;
+    for (size_t i = 1; i < FETCHED_ROWS_SIZE_MAX / FETCHED_VALUE_SIZE_MAX; i++) {
+        EXPECT(fetched_rows_add(&rows, row));
+    }
+    EXPECT(!fetched_rows_add(&rows, row));
+    fetched_rows_deinit(&rows);
 }
 
 TEST(reads_and_scans_are_those_of_a_plain_engine_however_late_the_flusher_is)
@@ -658,6 +747,10 @@ TEST(memory_beyond_that_of_the_layers_keeps_flushed_rows_and_a_full_cache_counts
 }
 
 TEST_MAIN(
+    CASE(a_fetched_row_is_read_without_a_second_lookup),
+    CASE(a_fetched_row_never_replaces_a_write_or_a_deletion),
+    CASE(a_row_that_was_fetched_from_a_vacant_range_is_not_cached),
+    CASE(fetched_rows_take_bounded_memory),
     CASE(memory_beyond_that_of_the_layers_keeps_flushed_rows_and_a_full_cache_counts_its_misses),
     CASE(several_writes_after_a_check_for_a_stall_do_not_wait_for_the_flusher),
     CASE(reads_and_scans_are_those_of_a_plain_engine_however_late_the_flusher_is),
