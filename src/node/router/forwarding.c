@@ -229,6 +229,10 @@ struct node_request *forward_find(struct router *router, uint64_t id)
 static void forward_retried(struct router *router, struct node_request *request, node_id hint)
 {
     Q_MARK(FORWARD_RETRIED);
+    if (op_has(request->request.op, COMMAND_OF_REPLICA)) {
+        request_retry(router, request); /* Routing refuses it: no other node can answer. */
+        return;
+    }
     struct route *route = groups_route(router->groups, request->group);
     const bool is_useful = links_peer(router->links, hint) != NULL;
     route->hint = is_useful ? hint : NODE_NONE;

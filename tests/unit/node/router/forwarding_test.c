@@ -411,7 +411,34 @@ TEST(a_reply_arrives_whole_whether_or_not_it_fits_a_frame)
     world_close(&world);
 }
 
-TEST_MAIN(CASE(a_follower_answers_what_the_leader_did),
+TEST(the_leader_does_not_answer_in_place_of_an_inspected_replica)
+{
+    struct world world;
+    struct tap tap;
+    struct answer answer = {0};
+    world_open(&world, 3);
+    make_leader(&world, 2);
+    REQUIRE(read_counter(&world, 1) == 0 && read_counter(&world, 3) == 0);
+    tap_open(&world, &tap, PEER_FORWARD, WORLD_DROP);
+    const struct bytes key = bytes_of_text("n");
+    answer_ask(&world, 1, &answer, (struct request){.op = OP_INSPECT, .args = &key, .arg_count = 1},
+               0);
+    world_run_for(&world, 2);
+    REQUIRE(tap.copy != NULL && tap.copy->to == 3);
+    tap.copy->size--; /* Node 3 cannot decode the request, and names its leader. */
+    world_post(&world, tap.copy, world.now_ms + 1);
+    world.judge = NULL;
+    const uint64_t *forwards = &world.places[1].node->ctx->counters.forwarded_total;
+    const uint64_t before = *forwards;
+    answer_wait(&world, &answer);
+    EXPECT(*forwards == before);
+    answer_deinit(&answer);
+    heap_free(tap.copy);
+    world_close(&world);
+}
+
+TEST_MAIN(CASE(the_leader_does_not_answer_in_place_of_an_inspected_replica),
+          CASE(a_follower_answers_what_the_leader_did),
           CASE(a_repeated_forward_is_executed_once),
           CASE(a_forward_to_an_earlier_incarnation_is_refused),
           CASE(a_forward_from_an_earlier_incarnation_is_refused),
