@@ -1,7 +1,9 @@
 #include "node/raft/outcomes.h"
 
+#include "base/min_max.h"
 #include "base/os/heap.h"
 #include "core/cluster/slot.h"
+#include "db/reply_outcome.h"
 #include "node/context/context.h"
 #include "node/raft/private.h"
 
@@ -26,10 +28,11 @@ struct outcome_block {
     uint8_t data[];
 };
 
-/* The replies of a shard that a reshard has removed. */
+/* The replies of a replica that has left this node. */
 struct kept_outcomes {
     struct list link;
     struct outcomes outcomes;
+    hlc_time applied_to;
     uint64_t until_ms;
     group_id group;
 };
@@ -231,41 +234,76 @@ static bool is_closed(const struct replica *replica)
            handover->index >= handover->tables->after.shard_count;
 }
 
+/* The stamp up to which the replica has applied every write that had an effect. */
+static hlc_time applied_to(const struct replica *replica)
+{
+    return is_closed(replica) ? OUTCOME_SHARD_GONE : replica->machine.meta.shard_time;
+}
+
+/* Answers the open questions that `found`, a search of replies up to the stamp `end`, settles. For
+ * a write that had no effect up to there, the next search begins at `end`. */
+static void take_found(struct outcome_lookup *found,
+                       hlc_time end,
+                       struct outcome_lookup *questions,
+                       size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (questions[i].kind != OUTCOME_FORGOTTEN || found[i].kind == OUTCOME_FORGOTTEN) {
+            continue;
+        }
+        /* Only after ELSEWHERE does a write get another entry. */
+        const bool is_last_entry = found[i].kind == OUTCOME_APPLIED &&
+                                   reply_outcome_of(found[i].reply) != REPLY_OUTCOME_ELSEWHERE;
+        if (is_last_entry || end >= found[i].resolved) {
+            questions[i] = found[i];
+        } else {
+            found[i].after = max_u64(found[i].after, end);
+        }
+    }
+}
+
 void outcomes_recall(const struct groups *groups,
                      group_id group,
                      uint64_t process,
                      struct outcome_lookup *questions,
                      size_t count)
 {
+    struct outcome_lookup *found = heap_alloc_raw((count + 1) * sizeof *found);
+    for (size_t i = 0; i < count; i++) {
+        questions[i].kind = OUTCOME_FORGOTTEN;
+        found[i] = questions[i];
+    }
     const struct list *all = &groups->kept_outcomes;
     for (struct list *link = all->next; link != all; link = link->next) {
         if (kept_at(link)->group == group) {
-            search(&kept_at(link)->outcomes, true, process, questions, count);
-            return;
+            search(&kept_at(link)->outcomes, true, process, found, count);
+            take_found(found, kept_at(link)->applied_to, questions, count);
         }
     }
     const struct replica *replica = groups_replica(groups, group);
-    const bool can_tell = replica != NULL && is_sound(replica);
-    if (can_tell) {
-        outcomes_find(replica, process, questions, count);
+    if (replica != NULL && is_sound(replica)) {
+        outcomes_find(replica, process, found, count);
+        take_found(found, applied_to(replica), questions, count);
     }
     for (size_t i = 0; i < count; i++) {
-        /* A replica that is behind may have an earlier attempt of the write, and not its last. */
-        const bool has_all = can_tell && (is_closed(replica) || replica->machine.meta.shard_time >=
-                                                                    questions[i].resolved);
-        questions[i].kind = has_all ? questions[i].kind : OUTCOME_FORGOTTEN;
+        if (questions[i].kind == OUTCOME_FORGOTTEN && found[i].after > questions[i].after) {
+            questions[i].kind = OUTCOME_ABSENT;
+            questions[i].resolved = found[i].after;
+        }
     }
+    heap_free(found);
 }
 
 void outcomes_leave(struct replica *replica)
 {
-    if (!is_sound(replica) || !is_closed(replica)) {
+    if (!is_sound(replica)) {
         outcomes_clear(replica);
         return;
     }
     struct kept_outcomes *kept = heap_alloc(sizeof *kept);
     kept->outcomes = replica->outcomes;
     kept->until_ms = replica->ctx->now_ms + keep_ms(replica->ctx);
+    kept->applied_to = applied_to(replica);
     kept->group = replica->group;
     list_init(&kept->outcomes.blocks);
     while (!list_is_empty(&replica->outcomes.blocks)) {

@@ -5,7 +5,7 @@
  * and no part of the replicated state: it begins anew at a start and after a snapshot, and the
  * oldest replies are dropped. A lookup says so when it cannot tell.
  *
- * The replies of a shard that a reshard removes outlive its replica by two request timeouts.
+ * The replies outlive a replica that is moved away or removed by two request timeouts.
  */
 #ifndef Q_NODE_RAFT_OUTCOMES_H
 #define Q_NODE_RAFT_OUTCOMES_H
@@ -65,15 +65,15 @@ void outcomes_find(const struct replica *replica,
                    uint64_t process,
                    struct outcome_lookup *questions,
                    size_t count);
-/* As outcomes_find, from any replica that this node has or had of the group. It can tell only once
- * it has applied the entry stamped `resolved`, or has given all its keys away for good. */
+/* As outcomes_find, from any replica that this node has or had of the group. If that knows only
+ * that the write is absent up to an earlier stamp, it lowers `resolved` to that stamp. */
 void outcomes_recall(const struct groups *groups,
                      group_id group,
                      uint64_t process,
                      struct outcome_lookup *questions,
                      size_t count);
 
-/* The replica goes. Its replies are kept if it has given all its keys away. */
+/* The replica goes. Its replies are kept unless its state is in doubt. */
 void outcomes_leave(struct replica *replica);
 /* Frees the kept replies whose time is up at `now_ms`. */
 void outcomes_expire(struct groups *groups, uint64_t now_ms);

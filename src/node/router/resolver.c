@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/mark.h"
+#include "base/min_max.h"
 #include "base/os/heap.h"
 #include "db/reply.h"
 #include "node/context/context.h"
@@ -127,8 +128,8 @@ static bool is_empty(const struct inquiry *inquiry)
            list_is_empty(&inquiry->recalling);
 }
 
-/* Only the former replicas of a shard that is gone can tell. Those of a dropped keyspace keep
- * nothing. */
+/* Only the former replicas of a shard that is gone can tell. Those of a dropped keyspace are not
+ * asked. */
 static void recall_from_gone(struct inquiry *inquiry, struct node_request *request)
 {
     if (node_keyspace(inquiry->router->ctx, request->request.keyspace) == NULL) {
@@ -293,7 +294,8 @@ static void ask(struct inquiry *inquiry)
 /* ---- asking the replicas ---- */
 
 /* Takes the rows that tell an outcome. A row is about one attempt of its write: `resolved` says
- * which. */
+ * which. Absence up to another stamp narrows the next question, so that a replica whose memory
+ * begins there can answer it. */
 static void take_recalled(struct inquiry *inquiry, struct outcome_lookup *rows, size_t count)
 {
     /* Moved aside first: an answered client may cancel its other writes. */
@@ -308,6 +310,9 @@ static void take_recalled(struct inquiry *inquiry, struct outcome_lookup *rows, 
             outcome_lookup_of(request->request.origin.sequence, rows, count);
         const bool is_told = row != NULL && row->resolved == request->attempt.resolved &&
                              row->kind != OUTCOME_FORGOTTEN;
+        if (row != NULL && row->kind == OUTCOME_ABSENT) {
+            request->attempt.after = max_u64(request->attempt.after, row->resolved);
+        }
         Q_MARK_IF(RESOLVED_BY_REPLICA, is_told);
         take_outcome(inquiry, request,
                      is_told ? *row : (struct outcome_lookup){.kind = OUTCOME_FORGOTTEN});

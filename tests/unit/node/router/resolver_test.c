@@ -260,6 +260,53 @@ TEST(the_former_replicas_of_a_removed_shard_tell_what_became_of_a_write)
     world_close(&world);
 }
 
+static enum world_verdict lose_writes_and_answers(struct world *same,
+                                                  const struct world_message *message)
+{
+    const bool is_write = world_message_type(message) == PEER_FORWARD_ORDERED;
+    return is_write && message->from == lagging ? WORLD_DROP : lose_all_answers(same, message);
+}
+
+static void move_sole_replica(node_id from, node_id to)
+{
+    const struct cluster_command move = root_target(&world, GROUP_FIRST, &to, 1);
+    REQUIRE(root_change(&world, root_leader(&world), &move) == Q_OK);
+    for (int i = 0; shard_at(&world, from) != NULL; i++) {
+        REQUIRE(i < 5000);
+        world_step(&world);
+    }
+}
+
+TEST(a_write_is_resolved_after_all_replicas_of_its_time_have_moved_away)
+{
+    for (int round = 0; round < 4; round++) {
+        world_prepare(&world, 3);
+        world.options.replication = 1;
+        world.options.request_timeout_ms = 15000;
+        world.dials = true;
+        root_open(&world);
+        world_run_for(&world, 2000);
+        const node_id first = world_leader(&world);
+        struct caller caller = {.world = &world, .node = node_beside(&world, first, false)};
+        const node_id second = world_other(&world, first, caller.node);
+        EXPECT(answer_says(&world, caller_send(&caller, "INCR n"), "1"));
+        lagging = caller.node;
+        world.judge = round % 2 == 0 ? lose_all_answers : lose_writes_and_answers;
+        const struct answer *lost = caller_send(&caller, "INCR n");
+        EXPECT(node_says(&world, first, "SET later 1", "OK"));
+        move_sole_replica(first, second);
+        if (round >= 2) {
+            move_sole_replica(second, first);
+        }
+        REQUIRE(lost->count == 0);
+        world.judge = NULL;
+        EXPECT(answer_says(&world, lost, "2"));
+        EXPECT(node_says(&world, first, "GET n", "2"));
+        caller_close(&caller);
+        world_close(&world);
+    }
+}
+
 TEST(without_a_leader_the_outcome_is_unknown_at_the_deadline)
 {
     const node_id leader = open_one_shard(&world, 3);
@@ -319,6 +366,7 @@ TEST_MAIN(CASE(a_pipeline_survives_a_leader_that_dies_or_falls_silent),
           CASE(a_leader_that_cannot_tell_says_so_and_nothing_is_repeated),
           CASE(a_replica_that_has_only_an_earlier_attempt_does_not_make_a_write_run_twice),
           CASE(the_former_replicas_of_a_removed_shard_tell_what_became_of_a_write),
+          CASE(a_write_is_resolved_after_all_replicas_of_its_time_have_moved_away),
           CASE(without_a_leader_the_outcome_is_unknown_at_the_deadline),
           CASE(a_read_at_a_node_without_a_replica_outlasts_a_silent_leader),
           CASE(remembered_replies_are_bounded_in_size_and_age))
