@@ -52,4 +52,7 @@ static inline unsigned clean_halvings_of(int64_t b)
     return (unsigned)((uint64_t)b >> CLEAN_HALVINGS_SHIFT & 3);
 }
 
+/* Cluster version 5, a bit of `b` in OP_HAND_OVER: frozen keys are not purged (staging.h). */
+#define HANDOVER_KEEPS_FROZEN (INT64_C(1) << 36)
+
 #endif

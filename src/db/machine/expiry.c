@@ -20,7 +20,7 @@
 
 /* How long the removal of fields waits while their hash moves to another shard. */
 #define POSTPONE_MS 250
-/* A purge steps over so many locked keys before they count against its limit. */
+/* A purge steps over so many locked or frozen keys before they count against its limit. */
 #define LOCKED_KEYS_PASSED_MAX 256
 /* After so many staged keys, a purge stops at the next millisecond. */
 #define STAGED_KEYS_PASSED_MAX 256
@@ -230,6 +230,17 @@ static bool has_moved(const struct machine *machine, struct bytes row)
     return overlay_get(&machine->overlay, row, &value) != OVERLAY_UNKNOWN;
 }
 
+static bool is_locked_or_frozen(struct machine *machine,
+                                struct deferral_cache *stages,
+                                struct bytes key)
+{
+    if (machine->has_locks && locks_hold_key(machine, key)) {
+        return true;
+    }
+    return machine->handover.frozen > machine->handover.passed &&
+           staging_deferral(machine, stages, key) == DEFERRAL_FROZEN;
+}
+
 Q_NOINLINE int expiry_purge(struct machine *machine, size_t limit)
 {
     const struct engine_ops *ops = machine->engine->ops;
@@ -237,9 +248,10 @@ Q_NOINLINE int expiry_purge(struct machine *machine, size_t limit)
     struct engine_iterator *iterator = index_iterator(machine, machine->meta.expiring_from_ms);
     size_t purged = 0;
     uint64_t from_ms = UINT64_MAX;
-    uint64_t locked_ms = UINT64_MAX; /* A locked key stays until it is released. */
+    uint64_t locked_ms = UINT64_MAX; /* The next purge returns to locked and frozen keys. */
     size_t locked_count = 0;
     size_t staged_count = 0;
+    struct deferral_cache stages = {0};
     uint64_t last_ms = 0;
     int err = Q_OK;
     /* A hash can have two rows, and both go when either removes it. */
@@ -258,9 +270,9 @@ Q_NOINLINE int expiry_purge(struct machine *machine, size_t limit)
                    (staged_count >= STAGED_KEYS_PASSED_MAX && ms != last_ms)) {
             Q_MARK_IF(MACHINE_PURGE_STOPS, ms <= now_ms);
             from_ms = ms;
-        } else if (staging_defers_expiry(machine, key)) {
+        } else if (staging_deferral(machine, &stages, key) == DEFERRAL_STAGED) {
             staged_count++;
-        } else if (machine->has_locks && locks_hold_key(machine, key)) {
+        } else if (is_locked_or_frozen(machine, &stages, key)) {
             locked_ms = ms < locked_ms ? ms : locked_ms;
             purged += ++locked_count > LOCKED_KEYS_PASSED_MAX;
         } else if (storage_key_is_field_expiry(row)) {

@@ -294,6 +294,9 @@ int handover_pass(struct machine *machine, const struct request *request, struct
     /* Who led before may have gone further already. */
     handover->passed = passed > handover->passed ? (uint16_t)passed : handover->passed;
     handover->frozen = frozen > handover->frozen ? (uint16_t)frozen : handover->frozen;
+    if ((request->b & HANDOVER_KEEPS_FROZEN) != 0 && handover->frozen > handover->passed) {
+        staging_keep_frozen(machine);
+    }
     for (size_t i = 0; settles && i < handover->tables->before.shard_count; i++) {
         handover->received[i] = SLOT_COUNT;
     }

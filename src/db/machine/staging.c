@@ -226,14 +226,33 @@ bool staging_is_open(struct machine *machine, uint16_t source)
     return load(machine, source).job != 0;
 }
 
-bool staging_defers_expiry(struct machine *machine, struct bytes key)
+void staging_keep_frozen(struct machine *machine)
 {
     const struct handover *handover = &machine->handover;
-    if (handover_has(handover, key) || handover_has_gone(handover, key)) {
-        return false;
+    store(machine, handover->index, &(struct stage){.job = handover_job(handover)});
+}
+
+enum deferral staging_deferral(struct machine *machine,
+                               struct deferral_cache *cache,
+                               struct bytes key)
+{
+    const struct handover *handover = &machine->handover;
+    if (handover_may_change(machine, key) || handover_has_gone(handover, key)) {
+        return DEFERRAL_NONE;
     }
     const uint16_t source = (uint16_t)placement_index_of_key(&handover->tables->before, key);
-    return load(machine, source).expiring_from_ms != 0;
+    const bool is_frozen = source == handover->index;
+    const uint64_t bit = UINT64_C(1) << source % 64;
+    if ((cache->is_read[source / 64] & bit) == 0) {
+        const struct stage stage = load(machine, source);
+        const bool defers = is_frozen ? stage.job != 0 : stage.expiring_from_ms != 0;
+        cache->is_read[source / 64] |= bit;
+        cache->defers[source / 64] |= defers ? bit : 0;
+    }
+    if ((cache->defers[source / 64] & bit) == 0) {
+        return DEFERRAL_NONE;
+    }
+    return is_frozen ? DEFERRAL_FROZEN : DEFERRAL_STAGED;
 }
 
 bool staging_defers_any_expiry(struct machine *machine)

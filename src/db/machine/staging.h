@@ -6,7 +6,8 @@
  *
  * Only a key's owner can report its expiry: the source may still extend the time of a staged key.
  * So from cluster version 5 on, purges pass over staged keys, and the last part sends the purge
- * back to the earliest of them.
+ * back to the earliest of them. Likewise the source does not purge frozen keys, which the target
+ * may own already. An empty stage under the source's own index records that.
  */
 #ifndef Q_DB_MACHINE_STAGING_H
 #define Q_DB_MACHINE_STAGING_H
@@ -15,9 +16,23 @@
 
 /* Whether a copy from that source is unfinished. An error fails the entry. */
 bool staging_is_open(struct machine *machine, uint16_t source);
-/* Whether the key is staged, and must not expire yet. An error fails the entry. */
-bool staging_defers_expiry(struct machine *machine, struct bytes key);
-/* Whether that may be true of any key. An error fails the entry. */
+/* The shard purges no frozen key for the rest of this reshard. */
+void staging_keep_frozen(struct machine *machine);
+
+/* Why a key must not be purged yet. */
+enum deferral { DEFERRAL_NONE, DEFERRAL_STAGED, DEFERRAL_FROZEN };
+
+/* What one purge has read of the stages, with a bit for each source. Zeroed = nothing. */
+struct deferral_cache {
+    uint64_t is_read[CLUSTER_SHARDS_MAX / 64];
+    uint64_t defers[CLUSTER_SHARDS_MAX / 64];
+};
+
+/* An error fails the entry. */
+enum deferral staging_deferral(struct machine *machine,
+                               struct deferral_cache *cache,
+                               struct bytes key);
+/* Whether any key may have DEFERRAL_STAGED. An error fails the entry. */
 bool staging_defers_any_expiry(struct machine *machine);
 /* Deletes some rows of unfinished copies. True when none is left. An error fails the entry. */
 bool staging_discard_all(struct machine *machine);

@@ -8,6 +8,7 @@
 #include "core/cluster/slot.h"
 #include "db/cross_shard/locks.h"
 #include "db/logged_messages.h"
+#include "db/machine/copy_format.h"
 #include "db/reply.h"
 #include "node/background/pacer.h"
 #include "node/context/context.h"
@@ -248,6 +249,7 @@ static void entry_applied(struct node_request *request, struct bytes reply)
 static int64_t entry_flags(const struct replica *replica)
 {
     return (node_has_version(replica->ctx, CLUSTER_VERSION_4) ? HANDOVER_BOUNDED : 0) |
+           (node_has_version(replica->ctx, CLUSTER_VERSION_5) ? HANDOVER_KEEPS_FROZEN : 0) |
            cleaners_flags(replica, RESHARD_STEP_HALVINGS_MAX);
 }
 

@@ -126,7 +126,8 @@ static void send_part(struct move *move, size_t size, bool is_frozen)
 static uint64_t finish(struct move *move)
 {
     const uint64_t before = slot_copy_status(move->copy)->produced;
-    hand_over(move, &move->source, (int64_t)SLOT_COUNT << 16);
+    hand_over(move, &move->source,
+              (int64_t)SLOT_COUNT << 16 | (move->is_version_4 ? 0 : HANDOVER_KEEPS_FROZEN));
     while (!slot_copy_status(move->copy)->is_complete) {
         send_part(move, 300, true);
         move->source.ms += 1;
@@ -332,6 +333,29 @@ TEST(a_key_that_is_overdue_while_it_is_staged_is_reported_by_the_target_once_it_
     move_close(&move);
 }
 
+TEST(the_source_does_not_report_the_expiry_of_a_key_that_the_target_may_own)
+{
+    for (int is_version_4 = 0; is_version_4 <= 1; is_version_4++) {
+        struct move move;
+        char line[64];
+        move_open(&move, 0);
+        move.is_version_4 = is_version_4;
+        bench_use_trees(&move.source);
+        for (size_t i = KEY_COUNT - 2; i < KEY_COUNT; i++) { /* One moves and one stays. */
+            (void)snprintf(line, sizeof line, "SET %.31s v PX 1000", move.keys[i]);
+            (void)line_run(&move.source, line);
+        }
+        begin_copy(&move);
+        (void)finish(&move);
+        move.target.ms = move.source.ms += 5000;
+        EXPECT(tick_often(&move.source) == (is_version_4 ? 2 : 1));
+        EXPECT(tick_often(&move.target) == 1);
+        hand_over(&move, &move.source, SLOT_COUNT | (int64_t)SLOT_COUNT << 16 | HANDOVER_SETTLE);
+        expect_no_rows(&move.source);
+        move_close(&move);
+    }
+}
+
 TEST(dirty_rows_do_not_pile_up_during_the_scan_of_a_large_key)
 {
     struct move move;
@@ -400,6 +424,7 @@ TEST_MAIN(CASE(the_target_ends_with_exactly_the_keys_of_the_source_whatever_is_w
           CASE(a_large_key_is_frozen_only_for_its_last_changes_even_if_it_expires_or_is_renamed),
           CASE(a_reshard_that_ends_without_the_last_part_leaves_nothing_of_the_copy),
           CASE(a_key_that_is_overdue_while_it_is_staged_is_reported_by_the_target_once_it_owns_it),
+          CASE(the_source_does_not_report_the_expiry_of_a_key_that_the_target_may_own),
           CASE(dirty_rows_do_not_pile_up_during_the_scan_of_a_large_key),
           CASE(an_entry_reads_a_megabyte_of_moved_keys_and_skips_the_slots_that_stay),
           CASE(a_throttle_holds_back_only_writes_to_moving_keys_and_ends_by_itself))
