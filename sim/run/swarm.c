@@ -229,12 +229,28 @@ static void draw_replication(struct sim_options *out, uint64_t seed)
     }
 }
 
+/* Of the kinds of disk damage, `backup` and `files` take effect least often. In 70 of 1,000 seeds
+ * they come early, and five replicas leave room for the other kinds. The recorded seeds have other
+ * remainders. */
+static bool favour_rare_damage(struct sim_options *out)
+{
+    if (out->seed % 8 != 1 || out->seed % 1000 < 370 || out->seed % 1000 >= 930) {
+        return false;
+    }
+    out->node_count = out->node_count > 5 ? out->node_count : 5;
+    out->replication = 5;
+    out->fault_interval_us[FAULT_BACKUP] = SECOND / 4;
+    out->fault_interval_us[FAULT_FILES] = SECOND;
+    return true;
+}
+
 /* A disk is damaged only where a majority of every shard remains, and while nothing moves. One seed
  * in eight meets these conditions, so that disk damage has the share that coverage.h requires.
- * Returns whether this is such a seed. */
+ * So do those of favour_rare_damage. Returns whether this is such a seed. */
 static bool allow_disk_damage(struct sim_options *out)
 {
-    if (out->seed % 8 != 4 || out->fault_interval_us[FAULT_ROT] == 0) {
+    if (out->fault_interval_us[FAULT_ROT] == 0 ||
+        (out->seed % 8 != 4 && !favour_rare_damage(out))) {
         return false;
     }
     out->node_count = out->node_count > 3 ? out->node_count : 3;
