@@ -12,6 +12,14 @@ static bool has_work(const struct actor *actor)
     return actor->world->expiry_hold.may_be_held;
 }
 
+/* Whether every shard that is added from now on inherits a hold. */
+static bool is_inherited(const struct world *world)
+{
+    const struct cluster_keyspace *keyspace = cluster_map_keyspace_by_number(world->maps.map, 0);
+    return keyspace != NULL && keyspace->next_count == 0 &&
+           world->maps.map->cluster_version >= CLUSTER_VERSION_5;
+}
+
 static void act(struct actor *actor)
 {
     struct world *world = actor->world;
@@ -24,6 +32,7 @@ static void act(struct actor *actor)
     case HOLD_BEGINS:
         hold->may_be_held = true;
         hold->map_version = world->maps.map->version;
+        hold->is_inherited = is_inherited(world);
         actor_say(actor, "Q.HOLDEXPIRY");
         break;
     case HOLD_SETS:
@@ -47,7 +56,7 @@ static void hear_read(struct actor *actor, const struct resp_reply *reply)
 {
     struct expiry_hold *hold = &actor->world->expiry_hold;
     if (reply->kind == RESP_INTEGER && reply->integer == 0 && !hold->may_be_resumed &&
-        has_same_shards(actor->world)) {
+        (hold->is_inherited || has_same_shards(actor->world))) {
         violation_report(&actor->world->violation, "hold",
                          "node %u says that held%u has expired, although expiry is held",
                          actor->connection.host, hold->key);

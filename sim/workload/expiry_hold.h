@@ -1,7 +1,7 @@
 /* An actor that uses Q.HOLDEXPIRY as an importer does: it holds expiry, sets a key that is soon
  * due, reads it repeatedly, and resumes expiry. The key must exist until then.
  *
- * A reshard is not judged, because new shards have no hold. Neither is a round after a
+ * A reshard is judged if it begins after the hold, at cluster version 5. No round is judged after a
  * Q.RESUMEEXPIRY whose outcome is unknown, because that may still be applied.
  */
 #ifndef Q_SIM_WORKLOAD_EXPIRY_HOLD_H
@@ -14,6 +14,7 @@ struct expiry_hold {
     uint32_t key;
     uint32_t reads_left;
     uint64_t map_version; /* When the hold was last asked for. */
+    bool is_inherited;    /* By the shards that reshards add. */
     bool may_be_held;
     bool may_be_resumed; /* By a request whose outcome is unknown. */
 };

@@ -294,7 +294,7 @@ def functions():
         expect(replies[:2] == [7, 7] and isinstance(replies[2], Error), str(replies))
 
 
-@case("a reshard of the target is noticed, and a new snapshot is loaded", long_only=True)
+@case("a reshard of the target needs no new snapshot", long_only=True)
 def reshard():
     with Redis() as source:
         following = importer(source, "--keyspace", 22)
@@ -304,8 +304,7 @@ def reshard():
             code, out, err = run([QUORATE, "reshard", "k22", "--shards", 3,
                                   "--http", f"127.0.0.1:{cluster.http(1)}"])
             equal(code, 0, out + err)
-            contains(following.run("--cut-over", code=1), "was flushed or resharded")
-            following.says("following 127", 2)
+            source.ok("MSET", *range(100, 300))
             following.cut_over()
         expect_same(database(source.port), database(cluster.resp(1), 22))
 

@@ -12,6 +12,9 @@ void copy_head_write(struct writer *w, const struct copy_head *head)
     write_u32(w, head->part);
     write_u16(w, head->from);
     write_u16(w, (uint16_t)(head->frozen | (head->defers_expiry ? DEFERS_EXPIRY : 0)));
+    if (head->expiry_held_ms != 0) {
+        write_u64(w, head->expiry_held_ms);
+    }
 }
 
 bool copy_head_read(struct bytes in, struct copy_head *out_head)
@@ -23,6 +26,7 @@ bool copy_head_read(struct bytes in, struct copy_head *out_head)
     const uint16_t frozen = read_u16(&r);
     out_head->frozen = (uint16_t)(frozen & ~DEFERS_EXPIRY);
     out_head->defers_expiry = (frozen & DEFERS_EXPIRY) != 0;
+    out_head->expiry_held_ms = reader_left(&r) > 0 ? read_u64(&r) : 0;
     return reader_is_done(&r) && out_head->copy_id != 0 && out_head->from < SLOT_COUNT &&
            out_head->frozen <= SLOT_COUNT;
 }

@@ -18,8 +18,10 @@ struct copy_head {
     uint16_t frozen;  /* Below this slot, TAKE entries may have left rows at the target. */
     /* Cluster version 5, equal in all parts: staged keys do not expire (staging.h). */
     bool defers_expiry;
+    uint64_t expiry_held_ms; /* Cluster version 5, in the last part: the source's hold; 0 = none. */
 };
-#define COPY_HEAD_SIZE 16
+#define COPY_HEAD_SIZE     16
+#define COPY_HEAD_SIZE_MAX (COPY_HEAD_SIZE + 8)
 
 void copy_head_write(struct writer *w, const struct copy_head *head);
 bool copy_head_read(struct bytes in, struct copy_head *out_head);
@@ -54,5 +56,7 @@ static inline unsigned clean_halvings_of(int64_t b)
 
 /* Cluster version 5, a bit of `b` in OP_HAND_OVER: frozen keys are not purged (staging.h). */
 #define HANDOVER_KEEPS_FROZEN (INT64_C(1) << 36)
+/* Cluster version 5, `a` of Q.RESUMEEXPIRY: the running reshard has added this shard. */
+#define RESUME_AT_NEW_SHARD 1
 
 #endif

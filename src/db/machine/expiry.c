@@ -14,6 +14,7 @@
 #include "base/inline.h"
 #include "base/mark.h"
 #include "db/cross_shard/locks.h"
+#include "db/machine/copy_format.h"
 #include "db/machine/machine_private.h"
 #include "db/machine/staging.h"
 #include "db/types/fields.h"
@@ -60,7 +61,9 @@ int expiry_hold(struct machine *machine, const struct request *request, struct b
 
 int expiry_resume(struct machine *machine, const struct request *request, struct buf *reply)
 {
-    (void)request;
+    if (request->a == RESUME_AT_NEW_SHARD) {
+        staging_note_resumed(machine);
+    }
     reply_integer(reply, machine->meta.layout.expiry_held_ms != 0);
     machine->meta.layout.expiry_held_ms = 0;
     return Q_OK;

@@ -10,6 +10,8 @@
 /* An entry discards this many times the rows of a MAINTAIN entry. */
 #define DISCARD_FACTOR 8
 #define STAGE_SIZE_MAX 62
+/* In place of a source's index: the empty row of staging_note_resumed. */
+#define RESUMED_ROW UINT16_MAX
 
 /* The stored state of an unfinished copy. */
 struct stage {
@@ -277,6 +279,48 @@ bool staging_discard_all(struct machine *machine)
     return true;
 }
 
+/* ---- Q.HOLDEXPIRY ---- */
+
+void staging_note_resumed(struct machine *machine)
+{
+    if (handover_is_untouched(&machine->handover)) {
+        struct storage_key key;
+        storage_key_stage(&key, machine->group, RESUMED_ROW);
+        overlay_put(&machine->overlay, storage_key_bytes(&key), (struct bytes){0});
+    }
+}
+
+/* Deletes the row of staging_note_resumed, and returns whether it existed. */
+static bool take_resumed(struct machine *machine)
+{
+    struct storage_key key;
+    storage_key_stage(&key, machine->group, RESUMED_ROW);
+    struct value row;
+    machine_fail(machine, row_read(machine, storage_key_bytes(&key), &row));
+    const bool exists = row.exists;
+    value_release(machine, &row);
+    if (exists) {
+        overlay_delete(&machine->overlay, storage_key_bytes(&key));
+    }
+    return exists;
+}
+
+/* A new shard inherits the source's hold with its first slots. A shard that has a hold takes the
+ * earlier of both times, unless keys that await their purge would come back. */
+static void take_hold(struct machine *machine, uint64_t source_held_ms)
+{
+    const struct handover *handover = &machine->handover;
+    uint64_t *held_ms = &machine->meta.layout.expiry_held_ms;
+    const bool is_new =
+        handover->index >= handover->tables->before.shard_count && handover_is_untouched(handover);
+    const bool follows_source =
+        is_new ? !take_resumed(machine) || *held_ms != 0
+               : *held_ms != 0 && !expiry_is_due(machine, machine->meta.shard_time);
+    if (follows_source) {
+        *held_ms = meter_lower(*held_ms, source_held_ms);
+    }
+}
+
 /* ---- parts ---- */
 
 /* Replaces the stage by that of a new copy, unless more of the old one has to be discarded. */
@@ -328,6 +372,9 @@ int staging_apply(struct machine *machine, const struct request *request, struct
         return Q_OK;
     }
     handover_take_evicted(machine, &head);
+    if (head.is_last) {
+        take_hold(machine, copy.expiry_held_ms);
+    }
     const int err = apply_records(machine, &stage, request->args[3], copy.defers_expiry);
     stage.end = head.end > stage.end ? head.end : stage.end;
     reply_integer(reply, ++stage.part_count);

@@ -16,6 +16,8 @@
 
 /* Whether a copy from that source is unfinished. An error fails the entry. */
 bool staging_is_open(struct machine *machine, uint16_t source);
+/* A new shard must not inherit a Q.HOLDEXPIRY from a part that was sent before the hold ended. */
+void staging_note_resumed(struct machine *machine);
 /* The shard purges no frozen key for the rest of this reshard. */
 void staging_keep_frozen(struct machine *machine);
 

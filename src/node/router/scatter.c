@@ -22,6 +22,7 @@
 #include "base/utf8.h"
 #include "db/command.h"
 #include "db/flush.h"
+#include "db/machine/copy_format.h"
 #include "db/reply.h"
 #include "db/slot_set.h"
 #include "node/context/context.h"
@@ -48,6 +49,7 @@ struct part {
     struct node_request base;
     struct scatter *scatter;
     group_id group;
+    bool is_new_shard; /* The running reshard has added it. */
     size_t key_count;
     char first_key[KEY_TEXT_MAX + 1]; /* For errors. */
     struct buf reply;
@@ -66,6 +68,9 @@ struct scatter {
     size_t open_count;    /* Parts in flight. */
     size_t window;        /* The limit on `open_count`. */
     bool is_submitting;
+    /* SPREAD_SHARDS: from the map that the parts were planned with. */
+    keyspace_id keyspace;
+    group_id next_group;
     uint64_t deadline_ms;
     uint32_t *part_of; /* Owned: for each key, the index of its part. */
     size_t key_count;
@@ -86,6 +91,11 @@ static void scatter_free(struct scatter *scatter)
 static size_t stride_of(enum op op)
 {
     return op_infos[op].keys.step == 2 ? 2 : 1;
+}
+
+static bool changes_hold(enum op op)
+{
+    return op == command_rows[CMD_Q_HOLDEXPIRY].op || op == command_rows[CMD_Q_RESUMEEXPIRY].op;
 }
 
 static void part_done(struct node_request *request, struct bytes reply);
@@ -283,6 +293,19 @@ static bool reserve_reply(struct scatter *scatter)
                             scatter->value_bytes / (1 + METER_REPLY_COPIES));
 }
 
+/* A shard that was added meanwhile may have inherited the hold's earlier state. */
+static bool hold_misses_shard(const struct scatter *scatter)
+{
+    const struct cluster_map *map = scatter->router->ctx->view.map;
+    for (size_t i = 0; changes_hold(scatter->op) && i < map->shard_count; i++) {
+        if (map->shards[i].keyspace == scatter->keyspace &&
+            map->shards[i].group >= scatter->next_group) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void gather(struct scatter *scatter)
 {
     struct node_request *whole = scatter->whole;
@@ -293,7 +316,7 @@ static void gather(struct scatter *scatter)
     if (scatter->spread == SPREAD_REPLICAS) {
         gather_replicas(scatter, &reply);
     } else if (refused == NULL && unknown == NULL) {
-        gather_done(scatter, &reply);
+        (hold_misses_shard(scatter) ? gather_doubt : gather_done)(scatter, &reply);
     } else if (op_writes(scatter->op) && (some_done || unknown != NULL)) {
         gather_doubt(scatter, &reply);
     } else {
@@ -327,6 +350,10 @@ static void submit_parts(struct scatter *scatter, const struct bytes *args)
         const uint64_t left_ms = scatter->deadline_ms > now_ms ? scatter->deadline_ms - now_ms : 1;
         part->scatter = scatter;
         part->base.request = scatter->whole->request;
+        if (part->is_new_shard && scatter->op == command_rows[CMD_Q_RESUMEEXPIRY].op &&
+            node_has_version(scatter->router->ctx, CLUSTER_VERSION_5)) {
+            part->base.request.a = RESUME_AT_NEW_SHARD;
+        }
         part->base.request.args = args;
         part->base.request.arg_count = part->key_count * stride_of(scatter->op);
         args = args != NULL ? args + part->base.request.arg_count : NULL;
@@ -389,8 +416,7 @@ static enum spread spread_of(const struct request *request)
     if (op_has(op, COMMAND_SPLITS)) {
         return request->arg_count > stride_of(op) ? SPREAD_KEYS : SPREAD_NONE;
     }
-    if (op == OP_DBSIZE || op == flush_op() || op == command_rows[CMD_Q_HOLDEXPIRY].op ||
-        op == command_rows[CMD_Q_RESUMEEXPIRY].op) {
+    if (op == OP_DBSIZE || op == flush_op() || changes_hold(op)) {
         return SPREAD_SHARDS;
     }
     return op_has(op, COMMAND_OF_REPLICA) ? SPREAD_REPLICAS : SPREAD_NONE;
@@ -465,11 +491,15 @@ static void plan_all(struct scatter *scatter, const struct request *request)
         node_keyspace(scatter->router->ctx, request->keyspace);
     const struct placement *placement = view_placement(&scatter->router->ctx->view, keyspace->id);
     const struct slot_set *slots = scatter->whole->slots;
+    scatter->keyspace = keyspace->id;
+    scatter->next_group = map->next_group;
     scatter->parts = heap_alloc((map->shard_count + 1) * sizeof *scatter->parts);
     for (size_t i = 0; i < map->shard_count; i++) {
         if (map->shards[i].keyspace == keyspace->id &&
             (slots == NULL || slot_set_counts_shard(slots, placement, map->shards[i].group))) {
-            scatter->parts[scatter->part_count++].group = map->shards[i].group;
+            struct part *part = &scatter->parts[scatter->part_count++];
+            part->group = map->shards[i].group;
+            part->is_new_shard = map->shards[i].index >= keyspace->shard_count;
         }
     }
 }
@@ -566,7 +596,8 @@ bool scatter_submit(struct router *router, struct node_request *whole)
     const struct request request = whole->request;
     const bool is_leaderless =
         spread == SPREAD_KEYS && keyspace_is_leaderless(router->ctx, request.keyspace);
-    const bool may_stay_whole = spread != SPREAD_REPLICAS && whole->slots == NULL;
+    const bool may_stay_whole =
+        spread != SPREAD_REPLICAS && whole->slots == NULL && !changes_hold(request.op);
     if (may_stay_whole && !is_leaderless && is_in_one_group(router->ctx, &request)) {
         return false;
     }

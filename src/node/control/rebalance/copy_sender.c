@@ -207,11 +207,18 @@ static void free_parts(struct copy_sender *sender, struct stream *stream, uint32
     }
 }
 
+/* The time of the Q.HOLDEXPIRY that goes with the keys; 0 = none. */
+static uint64_t hold_of(const struct copy_sender *sender)
+{
+    return sender->head.defers_expiry ? sender->replica->machine.meta.layout.expiry_held_ms : 0;
+}
+
 static void send_part(struct copy_sender *sender, uint16_t target, struct part *part)
 {
-    uint8_t encoded[COPY_HEAD_SIZE];
+    uint8_t encoded[COPY_HEAD_SIZE_MAX];
     struct writer w = writer_of(encoded, sizeof encoded);
     sender->head.part = part->number;
+    sender->head.expiry_held_ms = part->is_last ? hold_of(sender) : 0;
     copy_head_write(&w, &sender->head);
     part->is_pending = true;
     part->sent_ms = now_of(sender);
@@ -223,7 +230,7 @@ static void send_part(struct copy_sender *sender, uint16_t target, struct part *
     const struct handover_head head = {
         .index = target, .end = slot_copy_status(sender->copy)->end, .is_last = part->is_last};
     resharding_submit_part(sender->control, sender->replica, &part->request, head,
-                           bytes_of(encoded, sizeof encoded), buf_bytes(&part->records));
+                           bytes_of(encoded, writer_size(&w)), buf_bytes(&part->records));
 }
 
 /* Cuts the target's records into a part when that is due, and sends what is not in flight. */
@@ -429,6 +436,17 @@ static bool all_targets(const struct copy_sender *sender,
     return true;
 }
 
+/* Keys that expired before a hold would come back at a target whose hold has an earlier time. */
+static bool awaits_purge(const struct copy_sender *sender)
+{
+    uint64_t due_ms = UINT64_MAX;
+    if (hold_of(sender) != 0) {
+        node_judge_read(sender->control->ctx,
+                        machine_next_expiry(&sender->replica->machine, &due_ms));
+    }
+    return due_ms <= machine_expiry_ms(&sender->replica->machine);
+}
+
 struct copy_sender *copy_sender_new(struct control *control,
                                     struct replica *replica,
                                     const struct lock_drain *drain)
@@ -500,7 +518,7 @@ enum copy_state copy_sender_step(struct copy_sender *sender, struct reshard_step
     const bool is_little_left =
         status->is_scanned && status->dirty_size + undelivered(sender) <= sender->window / 2;
     if (!is_frozen && (is_little_left || has_resent(sender, UINT64_C(4) * RESENT_FACTOR_MAX)) &&
-        all_targets(sender, is_answering)) {
+        all_targets(sender, is_answering) && !awaits_purge(sender)) {
         return COPY_CAUGHT_UP;
     }
     return reads && !scans && (is_final || !status->is_scanned || status->dirty_count > 0)
