@@ -333,7 +333,9 @@ static void take_answer(struct router *router,
     if (request_is_write(request) && !route->is_leaderless) {
         gathering_note_answer(router->groups);
     }
-    ledger_take(router->ctx->ledger, METER_REPLY_COPIES * answer.size);
+    if (answer.size > SMALL_REPLY_MAX) {
+        ledger_take(router->ctx->ledger, METER_REPLY_COPIES * answer.size);
+    }
     request_finish(router, request, answer);
 }
 

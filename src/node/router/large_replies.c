@@ -60,7 +60,7 @@ bool large_reply_fits(const struct router *router,
                       size_t size,
                       struct buf *error)
 {
-    const uint64_t limit = memory_limit_of_node(router->groups, node);
+    const uint64_t limit = size > SMALL_REPLY_MAX ? memory_limit_of_node(router->groups, node) : 0;
     if (limit == 0 || METER_REPLY_COPIES * size <= limit || request_is_write(request) ||
         !meter_may_refuse(&request->request)) {
         return true;
@@ -74,7 +74,7 @@ static bool needs_reservation(const struct router *router,
                               const struct remote_request *remote,
                               size_t size)
 {
-    if (size <= REPLY_HEAD_MAX || request_is_write(&remote->base)) {
+    if (size <= SMALL_REPLY_MAX || request_is_write(&remote->base)) {
         return false;
     }
     const uint64_t limit = memory_limit_of_node(router->groups, remote->origin);

@@ -14,6 +14,9 @@
 #include "node/links/events.h"
 #include "node/router/requests.h"
 
+/* A reply up to this size fits any memory budget, and skips the checks. */
+#define SMALL_REPLY_MAX 4096
+
 /* Whether that node has the memory for the request's reply. If not, appends an error. */
 bool large_reply_fits(const struct router *router,
                       const struct node_request *request,
