@@ -5,8 +5,6 @@
 
 #include <string.h>
 
-/* Any command may take this part of the command limit. */
-#define ROOM_PART 4
 /* While a grant holds a compaction back, the room is this part of its usual size: each large row
  * that is flushed meanwhile adds to the memory of that compaction. */
 #define SMALL_ROOM_PART 16
@@ -255,7 +253,7 @@ void ledger_open(struct memory_ledger *ledger,
                  struct ledger_host host)
 {
     *ledger = (struct memory_ledger){.capacity = capacity,
-                                     .room = command_max / ROOM_PART,
+                                     .room = command_max / LEDGER_ROOM_PART,
                                      .host = host,
                                      .terms = COMPACTION_UNLIMITED};
     for (size_t i = 0; i < LEDGER_ACCOUNT_COUNT; i++) {

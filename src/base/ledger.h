@@ -119,6 +119,9 @@ uint64_t ledger_limit(const struct memory_ledger *ledger,
                       uint64_t usual);
 const char *ledger_account_name(enum ledger_account_id id);
 
+/* Any command may take this part of the command limit without a reservation. */
+#define LEDGER_ROOM_PART 4
+
 /* What the command with this claim, which may be 0, can take without asking. */
 uint64_t ledger_room(const struct memory_ledger *ledger, ledger_claim_id id);
 /* Claims `bytes`, of which `allocated` exist. After false the command has no grant: it frees what

@@ -13,8 +13,6 @@
 #define POLL_MS        20
 /* The time that a released read gets to come back, before the next one is released. */
 #define RETURN_MS 200
-/* A reply needs a reservation if its copies exceed this part of a node's limit for a command. */
-#define UNRESERVED_PART 4
 
 struct deferred_read {
     struct list link;
@@ -78,7 +76,7 @@ static bool needs_reservation(const struct router *router,
         return false;
     }
     const uint64_t limit = memory_limit_of_node(router->groups, remote->origin);
-    return limit != 0 && METER_REPLY_COPIES * size > limit / UNRESERVED_PART &&
+    return limit != 0 && METER_REPLY_COPIES * size > limit / LEDGER_ROOM_PART &&
            node_has_version(router->ctx, CLUSTER_VERSION_5);
 }
 
