@@ -70,7 +70,7 @@ void host_memory_start(struct host *host, const struct node_options *options)
     if (limit != 0) {
         prng_init(&memory->prng, ~options->seed);
         ledger_open(ledger, limit / 2 * 3, limit, (struct ledger_host){host, sync_accounts, NULL});
-        ledger->room = meter_lower(host->world->options.memory_room, ledger->room);
+        ledger->room = min_nonzero(host->world->options.memory_room, ledger->room);
         ledger->accounts[LEDGER_TABLE].max = limit / 2;
     }
     ledger->accounts[LEDGER_LOG].max = limit != 0 ? options->log_memory_max : 0;

@@ -22,7 +22,7 @@ static bool is_due(const struct collection *collection)
     const uint64_t limit = collection->meter->shared_limit;
     const bool is_ordered = collection->load_count <= ORDERED_LOADS_MAX * collection->spill_count;
     return (limit != 0 || collection->always_spills) &&
-           collection->charged > meter_lower(SPILL_BYTES, limit / SPILL_PART) &&
+           collection->charged > min_nonzero(SPILL_BYTES, limit / SPILL_PART) &&
            (is_ordered || meter_used(collection->machine) > limit / 4 * 3);
 }
 

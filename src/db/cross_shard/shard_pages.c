@@ -51,8 +51,8 @@ int cross_shard_read_paths(struct machine *machine,
     const size_t before = buf_size(reply);
     const size_t start = answer_begin(reply, ANSWER_OK);
     const uint64_t most =
-        meter_lower(machine->meta.layout.memory_limit / METER_BATCH_PART, PAGES_ANSWER_MAX);
-    struct page_export export = {.out = reply, .room = meter_lower((uint64_t)request->a, most)};
+        min_nonzero(machine->meta.layout.memory_limit / METER_BATCH_PART, PAGES_ANSWER_MAX);
+    struct page_export export = {.out = reply, .room = min_nonzero((uint64_t)request->a, most)};
     enum shard_answer answer = ANSWER_OK;
     int err = Q_OK;
     for (struct reader r = reader_of(request->args[0]);

@@ -74,12 +74,12 @@ static uint64_t own_limit(const struct workspace *workspace)
 
 size_t workspace_bytes_max(const struct workspace *workspace)
 {
-    return meter_lower(own_limit(workspace) / 4 * 3, WORKSPACE_BYTES_MAX);
+    return min_nonzero(own_limit(workspace) / 4 * 3, WORKSPACE_BYTES_MAX);
 }
 
 static size_t part_of_limit(const struct workspace *workspace, uint64_t copies)
 {
-    return meter_lower(meter_lower(own_limit(workspace), workspace->shards_memory_max) / copies,
+    return min_nonzero(min_nonzero(own_limit(workspace), workspace->shards_memory_max) / copies,
                        CROSS_SHARD_MESSAGE_MAX);
 }
 

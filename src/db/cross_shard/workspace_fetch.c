@@ -141,7 +141,7 @@ static size_t answer_room(const struct workspace *workspace)
         shares += workspace->shards[i]->wanting != NULL ? 2 : 0;
     }
     const uint64_t limit = workspace->memory != NULL ? workspace->memory->limit : 0;
-    return meter_lower(limit / METER_BATCH_PART,
+    return min_nonzero(limit / METER_BATCH_PART,
                        1 + (used < most && shares > 0 ? (most - used) / shares : 0));
 }
 
@@ -197,7 +197,7 @@ static struct request ask_by_number(const struct workspace *workspace,
     args[0] = key->name;
     args[1] = buf_bytes(room);
     return (struct request){.op = OP_READ_PAGES,
-                            .a = (int64_t)meter_lower(bytes, share),
+                            .a = (int64_t)min_nonzero(bytes, share),
                             .b = (int64_t)key->header.hlc,
                             .args = args,
                             .arg_count = 2};

@@ -127,7 +127,7 @@ static int execute_member(struct group_run *run, const struct request *request)
 static bool is_full(const struct group_run *run)
 {
     const struct machine *machine = run->evaluation->machine;
-    const size_t bytes_max = meter_lower(RUN_BYTES_MAX, workspace_writes_max(run->workspace) / 2);
+    const size_t bytes_max = min_nonzero(RUN_BYTES_MAX, workspace_writes_max(run->workspace) / 2);
     return run->used.ms > RUN_MS_MAX ||
            run->used.steps > (uint64_t)RUN_MS_MAX * SCRIPT_STEPS_PER_MS ||
            machine->work_steps > RUN_WORK_MAX ||

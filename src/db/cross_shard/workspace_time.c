@@ -19,7 +19,7 @@ static uint64_t earliest_hold_ms(const struct workspace *workspace)
 {
     uint64_t held_ms = 0;
     for (size_t i = 0; i < workspace->shard_count; i++) {
-        held_ms = meter_lower(held_ms, workspace->shards[i]->state.expiry_held_ms);
+        held_ms = min_nonzero(held_ms, workspace->shards[i]->state.expiry_held_ms);
     }
     return held_ms;
 }

@@ -220,7 +220,7 @@ struct workspace_shard *workspace_ask_part(struct workspace *workspace,
     }
     const struct workspace_key *source = transfer_at(transfers, transfers->reading)->source;
     const size_t bytes =
-        meter_lower(workspace->has_tiny_parts ? TINY_PART_BYTES : transfers->part_bytes,
+        min_nonzero(workspace->has_tiny_parts ? TINY_PART_BYTES : transfers->part_bytes,
                     workspace_writes_max(workspace) / PART_SHARE);
     buf_append_sized(room, source->name);
     buf_append_uint(room, source->header.hlc, 8);

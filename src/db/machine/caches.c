@@ -10,7 +10,7 @@
 struct machine_caches *machine_caches_new(uint64_t memory_limit)
 {
     struct machine_caches *caches = heap_alloc(sizeof *caches);
-    caches->pages_size_max = meter_lower(PAGES_SIZE_MAX, memory_limit / PAGES_PART);
+    caches->pages_size_max = min_nonzero(PAGES_SIZE_MAX, memory_limit / PAGES_PART);
     return caches;
 }
 

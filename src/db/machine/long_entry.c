@@ -175,7 +175,7 @@ int long_entry_pause(struct long_entry *run, size_t size)
 {
     const uint64_t limit = run->machine->meter.shared_limit;
     run->slice_bytes += size;
-    if (run->slice_bytes > meter_lower(SLICE_BYTES, limit / SLICE_PART) ||
+    if (run->slice_bytes > min_nonzero(SLICE_BYTES, limit / SLICE_PART) ||
         run->is_stalled(run->context)) {
         suspend(run);
     }

@@ -33,7 +33,7 @@ uint64_t meter_limit_of_budget(uint64_t budget)
     if (budget <= BUDGET_KEPT_MIN) {
         return 0;
     }
-    return meter_lower((budget - BUDGET_RESERVE) / 4 * 3, budget - BUDGET_KEPT_MIN);
+    return min_nonzero((budget - BUDGET_RESERVE) / 4 * 3, budget - BUDGET_KEPT_MIN);
 }
 
 uint64_t meter_ceiling_of_limit(uint64_t limit)
@@ -53,7 +53,7 @@ uint64_t meter_entry_limit(uint64_t limit)
     if (limit == 0 || limit >= ENTRY_RAISED_MAX) {
         return limit;
     }
-    return meter_lower(limit + limit / 4, ENTRY_RAISED_MAX);
+    return min_nonzero(limit + limit / 4, ENTRY_RAISED_MAX);
 }
 
 /* ---- counting ---- */
@@ -238,7 +238,7 @@ static uint64_t begin(struct machine *machine, const struct request *request, st
     const uint64_t logged = machine->meta.layout.memory_limit;
     meter->shared_limit = machine->is_applying ? logged : node->limit;
     uint64_t refusing =
-        meter_lower(meter_lower(meter->shared_limit, node->limit), meter->caller_limit);
+        min_nonzero(min_nonzero(meter->shared_limit, node->limit), meter->caller_limit);
     meter->limit = refusing;
     if (meter->is_in_entry) {
         /* A command that spills also fills the write-back cache, so its limit is not raised. */
@@ -247,7 +247,7 @@ static uint64_t begin(struct machine *machine, const struct request *request, st
         /* The leader has judged a script's effects, and may apply them without the commands. */
         refusing = request->op == OP_EFFECTS ? 0 : allowed;
         /* An entry with neither limit nor ceiling is still metered, which 0 would turn off. */
-        meter->limit = meter_lower(meter_lower(refusing, node->ceiling), UINT64_MAX);
+        meter->limit = min_nonzero(min_nonzero(refusing, node->ceiling), UINT64_MAX);
     }
     meter->check_above =
         node->ledger != NULL ? ledger_room(node->ledger, meter->claim) : UINT64_MAX;
@@ -296,7 +296,7 @@ static int operate_outermost(struct machine *machine,
     }
     if (meter->limit != refusing) {
         note_need(machine, request, 0);
-        meter->needed = meter_lower(meter->needed, refusing);
+        meter->needed = min_nonzero(meter->needed, refusing);
         return Q_ENOMEM;
     }
     Q_MARK(METER_UNDOES);

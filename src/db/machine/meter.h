@@ -19,6 +19,7 @@
 
 #include "base/err.h"
 #include "base/ledger.h"
+#include "base/min_max.h"
 #include "db/machine/overlay.h"
 #include "db/op.h"
 
@@ -85,12 +86,6 @@ uint64_t meter_ceiling_of_limit(uint64_t limit);
 uint64_t meter_budget_of_limit(uint64_t limit);
 /* What a log entry may take in a shard with that limit. */
 uint64_t meter_entry_limit(uint64_t limit);
-
-/* The lower of two limits, of which 0 means none. */
-static inline uint64_t meter_lower(uint64_t a, uint64_t b)
-{
-    return a != 0 && (b == 0 || a < b) ? a : b;
-}
 
 /* The memory of an overlay's rows. */
 uint64_t meter_written(const struct overlay *overlay);

@@ -136,8 +136,8 @@ static void note_expiry(struct stage *stage, struct bytes row)
     struct reader r = reader_of(row);
     struct value_header header;
     value_header_read(&r, &header);
-    stage->expiring_from_ms = meter_lower(
-        stage->expiring_from_ms, meter_lower(header.expires_ms, header.field_times.due_ms));
+    stage->expiring_from_ms = min_nonzero(
+        stage->expiring_from_ms, min_nonzero(header.expires_ms, header.field_times.due_ms));
 }
 
 static int apply_records(struct machine *machine,
@@ -317,7 +317,7 @@ static void take_hold(struct machine *machine, uint64_t source_held_ms)
         is_new ? !take_resumed(machine) || *held_ms != 0
                : *held_ms != 0 && !expiry_is_due(machine, machine->meta.shard_time);
     if (follows_source) {
-        *held_ms = meter_lower(*held_ms, source_held_ms);
+        *held_ms = min_nonzero(*held_ms, source_held_ms);
     }
 }
 
@@ -382,7 +382,7 @@ int staging_apply(struct machine *machine, const struct request *request, struct
         handover_take_slots(machine, &head);
         if (machine->meta.expiring_count > 0) {
             machine->meta.expiring_from_ms =
-                meter_lower(machine->meta.expiring_from_ms, stage.expiring_from_ms);
+                min_nonzero(machine->meta.expiring_from_ms, stage.expiring_from_ms);
         }
         stage.job = 0;
     }

@@ -9,7 +9,7 @@ uint64_t calls_memory_max(const struct calls *calls)
     const struct machine *machine = calls->evaluation->machine;
     const uint64_t own = machine->meter.node != NULL ? machine->meter.node->limit : 0;
     const uint64_t logged = machine->is_speculative ? machine->meta.layout.memory_limit : 0;
-    return meter_lower(meter_lower(own, logged), calls->evaluation->host->memory_max);
+    return min_nonzero(min_nonzero(own, logged), calls->evaluation->host->memory_max);
 }
 
 uint64_t calls_memory_held(const struct calls *calls)
@@ -85,7 +85,7 @@ int calls_operate_metered(struct calls *calls,
     for (;;) {
         const struct script_slice *slice = evaluation->usage.slice;
         const uint64_t share = slice != NULL ? slice->memory : limit;
-        const int err = operate_within(calls, request, key, meter_lower(limit, share), reply);
+        const int err = operate_within(calls, request, key, min_nonzero(limit, share), reply);
         if (err != Q_OK || !evaluation->machine->meter.is_exceeded || share >= limit ||
             !await_memory(calls, share + 1, reply, start)) {
             return err;

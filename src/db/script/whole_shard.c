@@ -135,7 +135,7 @@ void calls_list_keys(struct calls *calls, struct bytes pattern)
     begin_walk(calls, 0, false);
     struct request scan = {.op = OP_SCAN, .b = PAGE_KEYS, .args = &pattern, .arg_count = 1};
     const uint64_t limit = calls_memory_max(calls);
-    const uint64_t size_max = meter_lower(limit / METER_REPLY_COPIES, REPLY_SIZE_MAX);
+    const uint64_t size_max = min_nonzero(limit / METER_REPLY_COPIES, REPLY_SIZE_MAX);
     struct buf keys = {0};
     size_t count = 0;
     size_t pages = 0;

@@ -106,7 +106,7 @@ static bool needs_chunks(const struct string *source, const struct request *requ
 {
     const uint64_t memory_limit = source->machine->meta.layout.memory_limit;
     return request->a != 0 &&
-           source->size > meter_lower(VALUE_SIZE_MAX, memory_limit / FLAT_RESULT_PART);
+           source->size > min_nonzero(VALUE_SIZE_MAX, memory_limit / FLAT_RESULT_PART);
 }
 
 static int add_source(struct machine *machine,

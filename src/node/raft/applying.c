@@ -29,7 +29,7 @@ static bool is_large(const struct replica *replica, raft_index first, raft_index
 /* A memory budget lowers what a batch may hold. */
 static uint64_t batch_max(const struct groups *groups, uint64_t usual)
 {
-    return meter_lower(groups->ctx->shared.memory.limit / METER_BATCH_PART, usual);
+    return min_nonzero(groups->ctx->shared.memory.limit / METER_BATCH_PART, usual);
 }
 
 /* Makes what was applied up to `last` one batch of the engine and delivers its replies. */

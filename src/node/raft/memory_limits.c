@@ -112,10 +112,10 @@ static uint64_t limit_of_shard(const struct groups *groups, group_id group, uint
     }
     uint64_t limit = 0;
     for (size_t i = 0; i < shard->replicas.count; i++) {
-        limit = meter_lower(limit, limit_of_node(groups, shard->replicas.nodes[i], if_unknown));
+        limit = min_nonzero(limit, limit_of_node(groups, shard->replicas.nodes[i], if_unknown));
     }
     for (size_t i = 0; i < shard->target.count; i++) {
-        limit = meter_lower(limit, limit_of_node(groups, shard->target.nodes[i], if_unknown));
+        limit = min_nonzero(limit, limit_of_node(groups, shard->target.nodes[i], if_unknown));
     }
     return limit;
 }
@@ -159,7 +159,7 @@ static bool update_limit(struct replica *replica)
     } else if (logged->changes == now.changes && logged->map_version == now.map_version) {
         return true;
     }
-    now.bytes = meter_lower(limit_of_shard(replica->groups, replica->group, logged->bytes),
+    now.bytes = min_nonzero(limit_of_shard(replica->groups, replica->group, logged->bytes),
                             replica->ctx->shared.memory.limit);
     if (now.bytes != logged->bytes) {
         const struct request entry = {.op = OP_MEMORY_LIMIT,

@@ -148,7 +148,7 @@ static size_t page_size_of(const struct node_context *ctx)
     const size_t append_size = ctx->options.append_size_max;
     const size_t usual =
         append_size > 0 && append_size < APPEND_SIZE_MAX / 4 ? 16 * append_size : LOG_PAGE_SIZE;
-    return (size_t)meter_lower(ctx->shared.memory.limit / BUDGET_PART, usual);
+    return (size_t)min_nonzero(ctx->shared.memory.limit / BUDGET_PART, usual);
 }
 
 /* The free job that began first, or with `is_free` false, the first that wants a scan. */

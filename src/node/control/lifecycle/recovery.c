@@ -119,7 +119,7 @@ static bool log_fits(const struct stream *stream, const struct shard_meta *meta)
 
 static size_t window_bytes_of(const struct node_context *ctx)
 {
-    const size_t size = meter_lower(ctx->options.window_bytes_max, INFLIGHT_BYTES_MAX);
+    const size_t size = min_nonzero(ctx->options.window_bytes_max, INFLIGHT_BYTES_MAX);
     return size > WINDOW_BYTES_MIN ? size : WINDOW_BYTES_MIN;
 }
 

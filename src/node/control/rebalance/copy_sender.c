@@ -151,7 +151,7 @@ static void adjust_window(struct copy_sender *sender, const struct part *part)
     const size_t least = WINDOW_PARTS_MIN * sender->part_size;
     const size_t most = RESHARDING_WINDOW_PARTS_MAX * sender->part_size;
     window =
-        ledger_limit(ctx->ledger, LEDGER_BULK, meter_lower(ctx->options.window_bytes_max, window));
+        ledger_limit(ctx->ledger, LEDGER_BULK, min_nonzero(ctx->options.window_bytes_max, window));
     sender->window = window < least ? least : window < most ? window : most;
     *round = (struct round_trip){.began_ms = now_of(sender), .queue_ms = UINT64_MAX};
 }

@@ -78,7 +78,7 @@ static bool has_room(const struct leaderless_replica *replica, const struct tran
     const size_t size = unacknowledged_size(sender);
     const struct node_context *ctx = replica->ctx;
     if (size > ledger_limit(ctx->ledger, LEDGER_BULK,
-                            meter_lower(ctx->options.window_bytes_max, SIZE_MAX)) &&
+                            min_nonzero(ctx->options.window_bytes_max, SIZE_MAX)) &&
         size > WINDOW_MIN * PAGE_SIZE) {
         return false;
     }

@@ -213,7 +213,7 @@ static void reply_hmget(struct read *read, struct buf *reply)
 {
     const struct request *request = read->request;
     const uint64_t limit = read->round->shards->ctx->shared.memory.limit;
-    const size_t size_max = meter_lower(limit / METER_REPLY_COPIES, REPLY_SIZE_MAX);
+    const size_t size_max = min_nonzero(limit / METER_REPLY_COPIES, REPLY_SIZE_MAX);
     reply_array(reply, request->arg_count - 1);
     for (size_t i = 1; i < request->arg_count && buf_size(reply) <= size_max; i++) {
         const struct cells_element *found = find(&read->elements, request->args[i]);

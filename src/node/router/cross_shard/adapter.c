@@ -194,7 +194,7 @@ static bool run(void *context, keyspace_id id, struct workspace *workspace, enum
     struct workspace_scratch *scratch = &router->cross_shard->scratch;
     for (size_t i = 0; i < workspace->shard_count; i++) {
         workspace->shards_memory_max =
-            meter_lower(workspace->shards_memory_max,
+            min_nonzero(workspace->shards_memory_max,
                         memory_limit_of_shard(router->groups, workspace->shards[i]->group));
     }
     workspace->has_version_4 = node_has_version(router->ctx, CLUSTER_VERSION_4);

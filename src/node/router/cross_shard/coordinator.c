@@ -73,7 +73,7 @@ bool coordination_has_room(const struct coordination *transaction, size_t size)
 {
     const struct coordinator *coordinator = transaction->coordinator;
     const struct command_memory *memory = coordinator->host->memory;
-    const size_t most = meter_lower(memory != NULL ? memory->limit / 4 : 0, WAITING_BYTES_MAX);
+    const size_t most = min_nonzero(memory != NULL ? memory->limit / 4 : 0, WAITING_BYTES_MAX);
     return coordinator->row_bytes + size <= most || size <= SMALL_ANSWER_MAX ||
            coordinator->all.next == &transaction->link;
 }
