@@ -25,14 +25,14 @@ def parse():
     parser = argparse.ArgumentParser(description=__doc__)
     add = parser.add_argument
     add("--section", metavar="NAME,...",
-        help=f"`all`, `targets`, their halves `targets-1` and `targets-2`, or some of "
-        f"{','.join(SECTIONS)} (targets; with --only or --list, all)")
+        help=f"`all`, `targets`, or some of {','.join(SECTIONS)} (targets; with --only or --list, "
+        "all)")
     add("--only", metavar="ROW,...", help="names of rows, or patterns: 'set,get-c*'")
     add("--systems", metavar="NAME,...", help="only these entries of the rows: 'quorate,redis'")
     add("--list", action="store_true", help="name the rows and their entries, and stop")
     add("--resume", action="store_true", help="skip rows that are saved whole with these options")
     add("--rounds", type=int, default=5, help="turns of each entry; at most 2 in `targets` (5)")
-    add("--seconds", type=float, default=10, help="of a turn; times 3 if it is sustained (10)")
+    add("--seconds", type=float, default=10, help="of a turn; times 3 for a headline (10)")
     add("--keys", type=int, default=400000, help="strings in the keyspace (%(default)s)")
     add("--out", type=pathlib.Path, default=ROOT / "build/bench", help="results (build/bench)")
     add("--data", type=pathlib.Path, default=ROOT / "build/bench-data",

@@ -20,6 +20,7 @@ READS = {"set": 0, "get": 100}
 CLIENTS_PER_NODE = 32
 SHARDS_PER_NODE = 4
 INTERVAL_MS = 100
+TURN_LENGTH = 0.5  # Times --seconds.
 WARM_UP_SHARE = 0.2
 DAY_MS = 86400000
 
@@ -88,7 +89,8 @@ def one_round(nodes, entries, options):
         wait_until(cluster.has_preferred_leaders, START_LIMIT_S, "leaders are in their places")
         run_load(cluster.ports("all"), **cluster.flags(), fill=True, clients=nodes, pipeline=64,
                  timeout_ms=60000)
-        return {entry.name: turn(cluster, entry.turn, options.seconds) for entry in entries}
+        return {entry.name: turn(cluster, entry.turn, TURN_LENGTH * options.seconds)
+                for entry in entries}
 
 
 class CapacityRow(Row):

@@ -11,13 +11,14 @@ import threading
 
 from .loads import generator
 from .systems import Kvrocks, Quorate
-from .turns import REDIS, Entry, sustained, target_row
+from .turns import REDIS, Entry, sustained, target_row, under
 
 MEMORY_MIB = 96
 VALUE_SIZE = 1024
 KEYS_FACTOR = 2.5
 VALKEY_BYTES_PER_KEY = 1366  # Resident, without the copies that a log rewrite makes.
 EVICT_EVERY_S = 0.1
+READING_TURN = functools.partial(under, length=0.5)
 
 
 def with_valkeys_memory(keys, value_size):
@@ -61,9 +62,9 @@ def uncached(reads, system, ports, seconds):
 def rows(suffix, title, stores, load):
     return {f"{command.lower()}-{suffix}": target_row(
         f"{command}, {title}",
-        [Entry(*store, sustained(functools.partial(load, reads))) for store in stores],
+        [Entry(*store, turn(functools.partial(load, reads))) for store in stores],
         value_size=VALUE_SIZE, keys_factor=KEYS_FACTOR)
-        for command, reads in (("GET", 100), ("SET", 0))}
+        for command, reads, turn in (("GET", 100, READING_TURN), ("SET", 0, sustained))}
 
 
 IN_MEMORY_ROWS = rows("1g", "1 GB of data", IN_MEMORY, cached)

@@ -4,7 +4,7 @@ import functools
 from . import (background, capacity, deployed, failover, growth, loads, on_disk, simulator,
                slow_disk, structures, tail)
 from .systems import Cells, Echo, Floor, Latencies, Quorate, ReadFloor, TlsQuorate, TlsRedis
-from .turns import (ETCD_3, KVROCKS, QUORATE_1, QUORATE_3, REDIS, Entry, Row, short, sustained,
+from .turns import (ETCD_3, KVROCKS, QUORATE_1, QUORATE_3, REDIS, Entry, Row, headline, short,
                     target_row, under)
 
 LEADERLESS = functools.partial(Quorate, 3, leaderless=True)
@@ -77,33 +77,29 @@ WRITE, READ, PAIRS = "SET {key} {value}", "GET {key}", loads.PIPELINE_PAIRS
 
 CLOUD = deployed.CLOUD_TITLE
 
-# With the default options, each half takes about 25 minutes on two cores. Rows that share their
+# With the default options, these take about 30 minutes on two cores. Rows that share their
 # systems follow each other, so that those are filled once.
-FIRST_HALF = {
-    "strings": {"set": target_row("SET", deployed.sets(sustained) +
+TARGET_SECTIONS = {
+    "strings": {"set": target_row("SET", deployed.sets(headline) +
                                   entries("floor", short, **SET))},
+    "reads": {"get": target_row("GET", deployed.gets(short) + entries("read-floor", short, **GET))},
+    "latency": {"offered": tail.ROWS["offered"]},
     "one-client": {
         "set-c1": target_row("SET, 1 client",
                              deployed.entries(short, loads.generator(clients=1, **SET)) +
                              entries("floor", short, clients=1, **SET)),
         "get-c1": target_row("GET, 1 client", deployed.gets(short, clients=1) +
                              entries("read-floor", short, clients=1, **GET))},
-    "jobs": {"bullmq": target_row("BullMQ jobs", deployed.entries(sustained, loads.bullmq))},
+    "jobs": {"bullmq": target_row("BullMQ jobs", deployed.entries(headline, loads.bullmq))},
     "capacity": {"capacity": capacity.ROW},
     "hashes": {"hset": structures.HSET},
     "sets": {"zadd": structures.ZADD, "sadd": structures.SADD},
     "lists": {"lpush": structures.LPUSH, "rpop": structures.RPOP},
-}
-SECOND_HALF = {
     "in-memory": on_disk.IN_MEMORY_ROWS,
     "on-disk": on_disk.ON_DISK_ROWS,
-    "reads": {"get": target_row("GET", deployed.gets(sustained) +
-                                entries("read-floor", short, **GET))},
-    "latency": tail.ROWS,
     "cloud": {"set-cloud": target_row(f"SET, {CLOUD}", deployed.sets(short, deployed.IN_A_CLOUD)),
               "get-cloud": target_row(f"GET, {CLOUD}", deployed.gets(short, deployed.IN_A_CLOUD))},
 }
-TARGET_SECTIONS = {**FIRST_HALF, **SECOND_HALF}
 TARGET_ROWS = {name for section in TARGET_SECTIONS.values() for name in section}
 SECTIONS = {
     **TARGET_SECTIONS,
@@ -142,6 +138,7 @@ SECTIONS = {
         "get-levels": closed_loop("GET, levels", "quorate lease follower-causal follower-local "
                                   "one causal quorum all redis", **GET)},
     "network": {
+        "offered-cloud": tail.ROWS["offered-cloud"],
         **set_and_get("tls", "TLS", "quorate tls redis redis-tls"),
         **set_and_get("tls-p16", "TLS, pipeline 16", "quorate tls redis redis-tls", pipeline=16),
         **set_and_get("tls-16k", "TLS, 16 KiB", "quorate tls redis redis-tls", 16384),
@@ -157,6 +154,5 @@ SECTIONS = {
         "keys-1m": growth.row(2.5, "quorate", "redis", "etcd"),
         "keys-20m": growth.row(50, "redis")},
 }
-GROUPS = {"all": SECTIONS, "targets": TARGET_SECTIONS, "targets-1": FIRST_HALF,
-          "targets-2": SECOND_HALF}
+GROUPS = {"all": SECTIONS, "targets": TARGET_SECTIONS}
 ROWS = {name: row for section in SECTIONS.values() for name, row in section.items()}

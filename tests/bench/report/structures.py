@@ -5,7 +5,7 @@ import mix
 from harness import encode
 
 from . import deployed, loads
-from .turns import KVROCKS, QUORATE_3, REDIS, Entry, Row, sustained, target_row, under
+from .turns import KVROCKS, QUORATE_3, REDIS, Entry, Row, headline, sustained, target_row, under
 
 PIPELINE = 16
 KEYS = 1000  # So few strings that these rows share systems only with each other.
@@ -48,9 +48,10 @@ def fill_list(system, seconds):
     fill(POPS_MARGIN * max(rate, POPS_PER_S_MAX / 20) * seconds)
 
 
-def deployed_row(title, commands, before=None, names=("quorate", "replicated"), **flags):
+def deployed_row(title, commands, before=None, names=("quorate", "replicated"), turn=sustained,
+                 **flags):
     """`commands` is a template of template_load.c."""
-    entries = deployed.entries(functools.partial(sustained, before=before),
+    entries = deployed.entries(functools.partial(turn, before=before),
                                loads.generator(commands=commands, pipeline=PIPELINE, **flags),
                                loads.confirmed(commands, PIPELINE, **flags))
     return target_row(f"{title}, pipeline {PIPELINE}", entries, keys=KEYS).only(names)
@@ -64,8 +65,9 @@ def single_servers_row(title, load, before=None):
 
 
 HSET = deployed_row("HSET of five fields", f"HSET {{key}} {FIELDS}", delete_strings, keys=HASHES,
-                    value_size=16)
-ZADD = deployed_row("ZADD", "ZADD scores {number} {key}", names=deployed.TITLES, keys=mix.LARGE)
+                    value_size=16, turn=headline)
+ZADD = deployed_row("ZADD", "ZADD scores {number} {key}", names=deployed.TITLES, keys=mix.LARGE,
+                    turn=headline)
 SADD = deployed_row("SADD", "SADD members {key}", delete("members"), keys=ALWAYS_NEW)
 LPUSH = deployed_row("LPUSH", "LPUSH list {key}", delete("members", "list"), keys=ALWAYS_NEW)
 RPOP = deployed_row("RPOP", "RPOP list", fill_list)

@@ -10,7 +10,7 @@ from .systems import Etcd, Kvrocks, Quorate, Redis
 
 TRIES = 3
 STOLEN_CPUS_MAX = 0.25
-SUSTAINED_LENGTH, SHORT_LENGTH = 3, 0.5  # Of a turn, times --seconds.
+HEADLINE_LENGTH, SUSTAINED_LENGTH, SHORT_LENGTH = 3, 1.5, 0.3  # Of a turn, times --seconds.
 TARGET_ROUNDS = 2  # At most so many in one run of a section with targets. Runs are pooled.
 
 # A kind of system is called with the number of keys and the size of values.
@@ -123,10 +123,13 @@ def under(load, at="leader", length=1.0, before=None):
 short = functools.partial(under, length=SHORT_LENGTH)
 
 
-def sustained(load, at="leader", before=None):
+def sustained(load, at="leader", before=None, length=SUSTAINED_LENGTH):
     """A turn that is long enough for compactions and log rewrites, and includes them."""
-    return lambda system, options: steady_load(system, load, at, SUSTAINED_LENGTH * options.seconds,
-                                               before, is_sustained=True)
+    return lambda system, options: steady_load(system, load, at, length * options.seconds, before,
+                                               is_sustained=True)
+
+
+headline = functools.partial(sustained, length=HEADLINE_LENGTH)  # For the README's writes.
 
 
 @dataclasses.dataclass
