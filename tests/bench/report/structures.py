@@ -14,7 +14,7 @@ FIELDS = " ".join(f"field{number} {{value}}" for number in range(5))
 ALWAYS_NEW = 10**10
 PUSHED_AT_ONCE = 2000
 POPS_PER_S_MAX = 2000000
-POPS_MARGIN = 2  # Times the rate of a short trial. A turn fails if the list runs empty.
+POPS_MARGIN = 3  # Times the rate of a short trial. A turn fails if the list runs empty.
 TRIAL_SHARE = 1 / 60
 
 
@@ -65,7 +65,7 @@ def single_servers_row(title, load, before=None):
 
 
 HSET = deployed_row("HSET of five fields", f"HSET {{key}} {FIELDS}", delete_strings, keys=HASHES,
-                    value_size=16, turn=headline)
+                    value_size=16, names=deployed.TITLES, turn=headline)
 ZADD = deployed_row("ZADD", "ZADD scores {number} {key}", names=deployed.TITLES, keys=mix.LARGE,
                     turn=headline)
 SADD = deployed_row("SADD", "SADD members {key}", delete("members"), keys=ALWAYS_NEW)

@@ -16,9 +16,10 @@ from tls_harness import Authority, TlsServe, context
 START_LIMIT_S = 300
 SETTLE_LIMIT_S = 600  # Millions of keys leave a backlog of compactions.
 IDLE_SHARE = 0.15  # Of one processor, for all nodes.
-BACKGROUND_THREADS = ("flush", "rocksdb:low")
+BACKGROUND_THREADS = ("flush", "rocksdb:low", "filter", "reclaim")
 PACING_PAUSE_S = 0.02  # Longer than any pause of those threads.
 PROBE_KEY = "bench:0000000000"
+BUSY_BYTES = 1100 << 10  # A node counts as idle after 20 s with less than 1 MiB of writes.
 ELEMENTS = 20  # Of each collection.
 DAY_S = 86400
 USER, PASSWORD = "app", "password-of-the-benchmark"
@@ -188,6 +189,9 @@ class System(Serve):
         """As `settle`, with the work that earlier loads have made necessary but that is put off."""
         self.settle()
 
+    def stay_busy(self):
+        """Puts off work that it does only when idle, which would fall into a peer's turn."""
+
     def has_hidden_work(self):
         """Work that the CPU time of its processes does not show."""
         return False
@@ -295,6 +299,10 @@ class Quorate(System):
             with self.client(node) as client:
                 client.ok("BGSAVE")
         self.settle()
+
+    def stay_busy(self):
+        with self.client(self.leader()) as client:
+            client.ok("SET", "busy", bytes(BUSY_BYTES), "XX")  # It is logged, and stores nothing.
 
     def has_hidden_work(self):
         """A paced flush or compaction can take less than IDLE_SHARE."""

@@ -1,6 +1,8 @@
 """The entries of a row take turns, so that a slow minute of the machine hits all of them."""
+import contextlib
 import dataclasses
 import functools
+import threading
 
 import probes
 from harness import wait_until
@@ -9,6 +11,7 @@ from .results import attempt, problem
 from .systems import Etcd, Kvrocks, Quorate, Redis
 
 TRIES = 3
+BUSY_EVERY_S = 15
 STOLEN_CPUS_MAX = 0.25
 HEADLINE_LENGTH, SUSTAINED_LENGTH, SHORT_LENGTH = 3, 1.5, 0.3  # Of a turn, times --seconds.
 TARGET_ROUNDS = 2  # At most so many in one run of a section with targets. Runs are pooled.
@@ -57,6 +60,27 @@ class Pool:
 
     def drop(self, key):
         self.keep_only(set(self.systems) - {key})
+
+    @contextlib.contextmanager
+    def turn_of(self, key):
+        """Yields that system. The others start no background work meanwhile."""
+        def keep_others_busy():
+            while not has_ended.wait(BUSY_EVERY_S):
+                for other in others:
+                    attempt(other.stay_busy)
+
+        system = self.get(key)
+        others = [each for each in self.systems.values() if each is not system]
+        for other in others:
+            attempt(other.stay_busy)  # A broken system fails in its own turn.
+            attempt(other.settle)
+        has_ended, thread = threading.Event(), threading.Thread(target=keep_others_busy)
+        thread.start()
+        try:
+            yield system
+        finally:
+            has_ended.set()
+            thread.join()
 
 
 def counted_load(system, load, at, seconds, is_sustained):
@@ -158,7 +182,8 @@ class Row:
             return {"runs": []}
 
         def add_run(entry):
-            run = entry.turn(pool.get(self.pool_key(entry, options)), options)
+            with pool.turn_of(self.pool_key(entry, options)) as system:
+                run = entry.turn(system, options)
             return {"runs": [*cells[entry.name]["runs"], run]}
 
         cells = {entry.name: {} for entry in self.entries}
