@@ -86,7 +86,7 @@ static void run_slice(struct fetch *fetch)
     }
 }
 
-/* Loads what a read has missed. False if the read would miss it again. */
+/* Loads what a read has missed. False if another fetch would not help. */
 static bool load(struct fetch_threads *threads, const struct fetch *fetch)
 {
     const uint64_t version = table_below_version(threads->table);

@@ -231,7 +231,7 @@ static void check_cache(struct doctor *doctor, int64_t node, const struct page *
         find(doctor, node, "cache", WORTH_KNOWING,
              "in the last five minutes %.0f %% of its reads of rows missed the full cache of %.0f "
              "MiB, with %.0f MiB of data on disk: if the host has memory to spare, raise --memory "
-             "(for example to 50%%), or --table-memory if that is set",
+             "(a size or a percentage), or --table-memory if that is set",
              share * 100, metric(page, "quorate_table_bytes") / (1 << 20),
              metric(page, "quorate_data_bytes") / (1 << 20));
     }

@@ -50,8 +50,7 @@ static const struct option_spec specs[] = {
     {"memory", OPTION_MEMORY, false, OPTION_AUTO,
      "memory budget: at least 80M, or a share of the host's memory or the cgroup's limit, such as "
      "50%. It sizes the caches and buffers that you do not set. auto uses the cgroup's limit, and "
-     "0 "
-     "sets no budget",
+     "0 sets no budget",
      0, (uint64_t)1 << 40, NULL},
     {"print-config", OPTION_SWITCH, true, "false", "print every setting with its origin, and exit",
      0, 0, NULL},

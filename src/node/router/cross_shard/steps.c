@@ -513,8 +513,7 @@ static bool needs_renewal(const struct coordination *transaction)
 
 /* A transaction cannot poll its claim for memory during a renewal. If that is slow, the claim
  * lapses and the next compaction overtakes it. So the time between such renewals doubles until a
- * whole wait fits into it. Call this before a renewal, which tells the shards of the longer
- * patience. */
+ * whole wait fits into it. The renewal then tells the shards of the longer patience. */
 static void back_off_renewals(struct coordination *transaction)
 {
     const uint64_t latency_ms = transaction->transfer.latency_ms;
