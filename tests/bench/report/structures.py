@@ -5,7 +5,8 @@ import mix
 from harness import encode
 
 from . import deployed, loads
-from .turns import KVROCKS, QUORATE_3, REDIS, Entry, Row, headline, sustained, target_row, under
+from .turns import (KVROCKS, QUORATE_3, REDIS, Entry, Row, headline, short, sustained, target_row,
+                    under)
 
 PIPELINE = 16
 KEYS = 1000  # So few strings that these rows share systems only with each other.
@@ -53,7 +54,8 @@ def deployed_row(title, commands, before=None, names=("quorate", "replicated"), 
     """`commands` is a template of template_load.c."""
     entries = deployed.entries(functools.partial(turn, before=before),
                                loads.generator(commands=commands, pipeline=PIPELINE, **flags),
-                               loads.confirmed(commands, PIPELINE, **flags))
+                               loads.confirmed(commands, PIPELINE, **flags),
+                               other_turn=functools.partial(short, before=before))
     return target_row(f"{title}, pipeline {PIPELINE}", entries, keys=KEYS).only(names)
 
 
