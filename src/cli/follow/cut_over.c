@@ -136,7 +136,8 @@ static int open_keyspaces(struct cut_over *cut_over)
     return result;
 }
 
-/* A shard without a hold was flushed or is new, so keys may have vanished from it. */
+/* A shard without a hold was flushed, or added before cluster version 5, so it may have lost keys.
+ * An attempt whose reply is lost hides that, and leaves only check_counts to notice. */
 static int check_holds(struct cut_over *cut_over)
 {
     struct target *target = &cut_over->observer->target;

@@ -18,7 +18,7 @@ struct copy_head {
     uint16_t frozen;  /* Below this slot, TAKE entries may have left rows at the target. */
     /* Cluster version 5, equal in all parts: staged keys do not expire (staging.h). */
     bool defers_expiry;
-    uint64_t expiry_held_ms; /* Cluster version 5, in the last part: the source's hold; 0 = none. */
+    uint64_t expiry_held_ms; /* Cluster version 5: the source's hold; 0 = none. */
 };
 #define COPY_HEAD_SIZE     16
 #define COPY_HEAD_SIZE_MAX (COPY_HEAD_SIZE + 8)

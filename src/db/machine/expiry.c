@@ -43,9 +43,24 @@ uint64_t machine_expiry_ms(const struct machine *machine)
     return limit_by_hold(machine, machine_ms(machine));
 }
 
+/* From cluster version 5 on, `b` is the version of the map by which the command went to all shards.
+ * A later reshard may have passed this shard's hold to a shard that the command does not reach. */
+static bool refuse_if_resharded(const struct machine *machine,
+                                const struct request *request,
+                                struct buf *reply)
+{
+    if (request->b == 0 || (uint64_t)request->b >= handover_job(&machine->handover)) {
+        return false;
+    }
+    reply_error(reply, "TRYAGAIN", "the keyspace was resharded meanwhile; ask once more");
+    return true;
+}
+
 int expiry_hold(struct machine *machine, const struct request *request, struct buf *reply)
 {
-    (void)request;
+    if (refuse_if_resharded(machine, request, reply)) {
+        return Q_OK;
+    }
     struct layout *layout = &machine->meta.layout;
     if (!layout->is_on) {
         reply_error(reply, "TRYAGAIN", "the shard has not switched its storage layout yet");
@@ -61,6 +76,9 @@ int expiry_hold(struct machine *machine, const struct request *request, struct b
 
 int expiry_resume(struct machine *machine, const struct request *request, struct buf *reply)
 {
+    if (refuse_if_resharded(machine, request, reply)) {
+        return Q_OK;
+    }
     if (request->a == RESUME_AT_NEW_SHARD) {
         staging_note_resumed(machine);
     }
@@ -233,17 +251,6 @@ static bool has_moved(const struct machine *machine, struct bytes row)
     return overlay_get(&machine->overlay, row, &value) != OVERLAY_UNKNOWN;
 }
 
-static bool is_locked_or_frozen(struct machine *machine,
-                                struct deferral_cache *stages,
-                                struct bytes key)
-{
-    if (machine->has_locks && locks_hold_key(machine, key)) {
-        return true;
-    }
-    return machine->handover.frozen > machine->handover.passed &&
-           staging_deferral(machine, stages, key) == DEFERRAL_FROZEN;
-}
-
 Q_NOINLINE int expiry_purge(struct machine *machine, size_t limit)
 {
     const struct engine_ops *ops = machine->engine->ops;
@@ -269,13 +276,19 @@ Q_NOINLINE int expiry_purge(struct machine *machine, size_t limit)
         }
         if (!storage_key_expiry_split(row, &ms, &key)) {
             err = Q_ECORRUPT;
-        } else if (ms > now_ms || purged == limit ||
-                   (staged_count >= STAGED_KEYS_PASSED_MAX && ms != last_ms)) {
+            break;
+        }
+        if (ms > now_ms || purged == limit ||
+            (staged_count >= STAGED_KEYS_PASSED_MAX && ms != last_ms)) {
             Q_MARK_IF(MACHINE_PURGE_STOPS, ms <= now_ms);
             from_ms = ms;
-        } else if (staging_deferral(machine, &stages, key) == DEFERRAL_STAGED) {
+            break;
+        }
+        const enum deferral deferral = staging_deferral(machine, &stages, key);
+        if (deferral == DEFERRAL_STAGED) {
             staged_count++;
-        } else if (is_locked_or_frozen(machine, &stages, key)) {
+        } else if (deferral == DEFERRAL_FROZEN ||
+                   (machine->has_locks && locks_hold_key(machine, key))) {
             locked_ms = ms < locked_ms ? ms : locked_ms;
             purged += ++locked_count > LOCKED_KEYS_PASSED_MAX;
         } else if (storage_key_is_field_expiry(row)) {

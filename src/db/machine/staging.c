@@ -268,28 +268,6 @@ bool staging_defers_any_expiry(struct machine *machine)
     return false;
 }
 
-bool staging_discard_all(struct machine *machine)
-{
-    for (uint16_t source = 0; source < machine->handover.tables->before.shard_count; source++) {
-        struct stage stage = load(machine, source);
-        if (stage.job != 0 && !discard(machine, source, &stage)) {
-            return false;
-        }
-    }
-    return true;
-}
-
-/* ---- Q.HOLDEXPIRY ---- */
-
-void staging_note_resumed(struct machine *machine)
-{
-    if (handover_is_untouched(&machine->handover)) {
-        struct storage_key key;
-        storage_key_stage(&key, machine->group, RESUMED_ROW);
-        overlay_put(&machine->overlay, storage_key_bytes(&key), (struct bytes){0});
-    }
-}
-
 /* Deletes the row of staging_note_resumed, and returns whether it existed. */
 static bool take_resumed(struct machine *machine)
 {
@@ -305,18 +283,52 @@ static bool take_resumed(struct machine *machine)
     return exists;
 }
 
-/* A new shard inherits the source's hold with its first slots. A shard that has a hold takes the
- * earlier of both times, unless keys that await their purge would come back. */
-static void take_hold(struct machine *machine, uint64_t source_held_ms)
+bool staging_discard_all(struct machine *machine)
+{
+    for (uint16_t source = 0; source < machine->handover.tables->before.shard_count; source++) {
+        struct stage stage = load(machine, source);
+        if (stage.job != 0 && !discard(machine, source, &stage)) {
+            return false;
+        }
+    }
+    (void)take_resumed(machine); /* No part can follow. */
+    return true;
+}
+
+/* ---- Q.HOLDEXPIRY ---- */
+
+void staging_note_resumed(struct machine *machine)
+{
+    if (handover_is_untouched(&machine->handover)) {
+        struct storage_key key;
+        storage_key_stage(&key, machine->group, RESUMED_ROW);
+        overlay_put(&machine->overlay, storage_key_bytes(&key), (struct bytes){0});
+    }
+}
+
+/* A shard with a later hold would purge the source's held keys, so it takes the source's time.
+ * False: it has to finish a purge first, or its expired keys would come back. */
+static bool lower_hold(struct machine *machine, uint64_t source_held_ms)
+{
+    uint64_t *held_ms = &machine->meta.layout.expiry_held_ms;
+    if (source_held_ms == 0 || *held_ms <= source_held_ms) {
+        return true;
+    }
+    if (expiry_is_due(machine, machine->meta.shard_time)) {
+        return false;
+    }
+    *held_ms = source_held_ms;
+    return true;
+}
+
+/* A new shard inherits the source's hold with its first slots. */
+static void inherit_hold(struct machine *machine, uint64_t source_held_ms)
 {
     const struct handover *handover = &machine->handover;
     uint64_t *held_ms = &machine->meta.layout.expiry_held_ms;
     const bool is_new =
         handover->index >= handover->tables->before.shard_count && handover_is_untouched(handover);
-    const bool follows_source =
-        is_new ? !take_resumed(machine) || *held_ms != 0
-               : *held_ms != 0 && !expiry_is_due(machine, machine->meta.shard_time);
-    if (follows_source) {
+    if (is_new && !take_resumed(machine)) {
         *held_ms = min_nonzero(*held_ms, source_held_ms);
     }
 }
@@ -364,16 +376,17 @@ int staging_apply(struct machine *machine, const struct request *request, struct
         return Q_OK;
     }
     struct stage stage = load(machine, head.giver);
-    if (stage.copy_id != copy.copy_id && copy.part == 0) {
+    const bool is_ready = lower_hold(machine, copy.expiry_held_ms);
+    if (is_ready && stage.copy_id != copy.copy_id && copy.part == 0) {
         begin(machine, head.giver, &copy, &stage);
     }
-    if (stage.copy_id != copy.copy_id || stage.part_count != copy.part) {
+    if (!is_ready || stage.copy_id != copy.copy_id || stage.part_count != copy.part) {
         reply_integer(reply, stage.copy_id == copy.copy_id ? stage.part_count : 0);
         return Q_OK;
     }
     handover_take_evicted(machine, &head);
     if (head.is_last) {
-        take_hold(machine, copy.expiry_held_ms);
+        inherit_hold(machine, copy.expiry_held_ms);
     }
     const int err = apply_records(machine, &stage, request->args[3], copy.defers_expiry);
     stage.end = head.end > stage.end ? head.end : stage.end;

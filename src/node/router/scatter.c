@@ -68,9 +68,7 @@ struct scatter {
     size_t open_count;    /* Parts in flight. */
     size_t window;        /* The limit on `open_count`. */
     bool is_submitting;
-    /* SPREAD_SHARDS: from the map that the parts were planned with. */
-    keyspace_id keyspace;
-    group_id next_group;
+    uint64_t map_version; /* SPREAD_SHARDS: of the map that the parts were planned with. */
     uint64_t deadline_ms;
     uint32_t *part_of; /* Owned: for each key, the index of its part. */
     size_t key_count;
@@ -293,19 +291,6 @@ static bool reserve_reply(struct scatter *scatter)
                             scatter->value_bytes / (1 + METER_REPLY_COPIES));
 }
 
-/* A shard that was added meanwhile may have inherited the hold's earlier state. */
-static bool hold_misses_shard(const struct scatter *scatter)
-{
-    const struct cluster_map *map = scatter->router->ctx->view.map;
-    for (size_t i = 0; changes_hold(scatter->op) && i < map->shard_count; i++) {
-        if (map->shards[i].keyspace == scatter->keyspace &&
-            map->shards[i].group >= scatter->next_group) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static void gather(struct scatter *scatter)
 {
     struct node_request *whole = scatter->whole;
@@ -316,7 +301,7 @@ static void gather(struct scatter *scatter)
     if (scatter->spread == SPREAD_REPLICAS) {
         gather_replicas(scatter, &reply);
     } else if (refused == NULL && unknown == NULL) {
-        (hold_misses_shard(scatter) ? gather_doubt : gather_done)(scatter, &reply);
+        gather_done(scatter, &reply);
     } else if (op_writes(scatter->op) && (some_done || unknown != NULL)) {
         gather_doubt(scatter, &reply);
     } else {
@@ -350,9 +335,11 @@ static void submit_parts(struct scatter *scatter, const struct bytes *args)
         const uint64_t left_ms = scatter->deadline_ms > now_ms ? scatter->deadline_ms - now_ms : 1;
         part->scatter = scatter;
         part->base.request = scatter->whole->request;
-        if (part->is_new_shard && scatter->op == command_rows[CMD_Q_RESUMEEXPIRY].op &&
+        if (changes_hold(scatter->op) &&
             node_has_version(scatter->router->ctx, CLUSTER_VERSION_5)) {
-            part->base.request.a = RESUME_AT_NEW_SHARD;
+            const bool resumes = scatter->op == command_rows[CMD_Q_RESUMEEXPIRY].op;
+            part->base.request.a = resumes && part->is_new_shard ? RESUME_AT_NEW_SHARD : 0;
+            part->base.request.b = (int64_t)scatter->map_version;
         }
         part->base.request.args = args;
         part->base.request.arg_count = part->key_count * stride_of(scatter->op);
@@ -491,8 +478,7 @@ static void plan_all(struct scatter *scatter, const struct request *request)
         node_keyspace(scatter->router->ctx, request->keyspace);
     const struct placement *placement = view_placement(&scatter->router->ctx->view, keyspace->id);
     const struct slot_set *slots = scatter->whole->slots;
-    scatter->keyspace = keyspace->id;
-    scatter->next_group = map->next_group;
+    scatter->map_version = map->version;
     scatter->parts = heap_alloc((map->shard_count + 1) * sizeof *scatter->parts);
     for (size_t i = 0; i < map->shard_count; i++) {
         if (map->shards[i].keyspace == keyspace->id &&

@@ -218,7 +218,7 @@ static void send_part(struct copy_sender *sender, uint16_t target, struct part *
     uint8_t encoded[COPY_HEAD_SIZE_MAX];
     struct writer w = writer_of(encoded, sizeof encoded);
     sender->head.part = part->number;
-    sender->head.expiry_held_ms = part->is_last ? hold_of(sender) : 0;
+    sender->head.expiry_held_ms = hold_of(sender);
     copy_head_write(&w, &sender->head);
     part->is_pending = true;
     part->sent_ms = now_of(sender);
@@ -385,7 +385,8 @@ static void begin(struct copy_sender *sender, uint16_t end)
 }
 
 /* Begins a copy if there is none, or if it no longer fits the logs of the source and the targets:
- * an earlier leader's entries may have frozen or delivered another range. */
+ * an earlier leader's entries may have frozen or delivered another range. A copy from before
+ * cluster version 5 begins again too, because its target purges keys without reporting them. */
 static void follow_logs(struct copy_sender *sender)
 {
     const struct machine *machine = &sender->replica->machine;
@@ -395,6 +396,7 @@ static void follow_logs(struct copy_sender *sender)
     const struct slot_copy_status *status = copy_sender_status(sender);
     if (status == NULL || machine->slot_copy != sender->copy || status->is_broken ||
         sender->is_lost || status->from != handover->passed ||
+        sender->head.defers_expiry != node_has_version(sender->control->ctx, CLUSTER_VERSION_5) ||
         (end != 0 && (!status->is_end_final || status->end > end)) ||
         (frozen_end == 0 && now_of(sender) > sender->progress_ms + GIVE_UP_MS +
                                                  undelivered(sender) / BYTES_PER_MS_MIN)) {
