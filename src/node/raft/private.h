@@ -89,7 +89,7 @@ struct groups {
     struct change_memory change_memory;
     struct message_memory message_memory;
     size_t outcome_bytes;      /* Memory of all remembered replies. */
-    struct list kept_outcomes; /* Of removed shards, the oldest first (outcomes.c). */
+    struct list kept_outcomes; /* Of replicas that have left, the oldest first (outcomes.c). */
 };
 
 /* replica.c */
