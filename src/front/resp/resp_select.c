@@ -17,6 +17,7 @@ struct database_change {
     struct session *session;
     uint64_t until_ms;
     bool is_under_way;
+    bool avoids_dead_nodes; /* The last change did. */
 };
 
 static const struct cluster_keyspace *keyspace_numbered(const struct node_context *ctx,
@@ -152,7 +153,7 @@ static void changed(struct map_change *change)
 }
 
 /* A change that is done is repeated, without effect, until this node's map shows it. */
-static enum access_verdict ask(struct resp_session *resp, const struct cluster_command *command)
+static enum access_verdict ask(struct resp_session *resp, struct cluster_command *command)
 {
     const struct front *front = resp->session->front;
     const uint64_t now_ms = front->env->monotonic_ms(front->env->context);
@@ -165,7 +166,9 @@ static enum access_verdict ask(struct resp_session *resp, const struct cluster_c
     const int result = database->change.result;
     /* A claim is refused if the keyspace was replaced, which the next map will show. */
     const bool is_refused = result == Q_EINVAL && command->kind == CLUSTER_COMMAND_CREATE;
-    if (is_refused || result == Q_EUNAVAILABLE || now_ms >= database->until_ms) {
+    if (is_refused && database->avoids_dead_nodes && now_ms < database->until_ms) {
+        command->dead_count = 0; /* A drain may have left too few live nodes since fill_create. */
+    } else if (is_refused || result == Q_EUNAVAILABLE || now_ms >= database->until_ms) {
         buf_clear(&resp->scratch);
         resp->transaction.is_aborted |= resp->transaction.is_open;
         resp_print_error_format(&resp->scratch, is_refused ? "ERR" : "CLUSTERDOWN",
@@ -175,6 +178,7 @@ static enum access_verdict ask(struct resp_session *resp, const struct cluster_c
         return ACCESS_REFUSED;
     }
     database->is_under_way = true;
+    database->avoids_dead_nodes = command->dead_count > 0;
     database->change = (struct map_change){.done = changed, .owner = database};
     router_change_map(front->node->router, &database->change, command,
                       (uint32_t)(database->until_ms - now_ms));

@@ -13,7 +13,7 @@ void router_change_map(struct router *router,
                        uint32_t timeout_ms)
 {
     struct fake_node *node = fake_of(router);
-    REQUIRE(node->change == NULL && timeout_ms == 0);
+    REQUIRE(node->change == NULL && (timeout_ms == 0 || timeout_ms == MAP_CHANGE_MS_MAX));
     buf_clear(&node->command);
     struct writer w = writer_of(buf_reserve(&node->command, CLUSTER_COMMAND_ENCODED_MAX),
                                 CLUSTER_COMMAND_ENCODED_MAX);
