@@ -60,6 +60,8 @@ scaling       large scripts and commands at two sizes; fails unless the cost is 
     tests/bench/scaling.py test quorate tools
 slow-readers  memory and latency while 10,000 clients do not read their replies
     tests/chaos/slow_readers_test.py test quorate tools
+soak          two hours of libraries, an archiver and restarts; fails unless costs level off
+    tests/bench/soak.py test quorate
 steady        mass expiry, latency during each background job, a slow disk, 5,000 TLS clients
     tests/bench/steady.py test quorate loadgen
 tokens        size of causal tokens, also in a partitioned cluster of 30 nodes

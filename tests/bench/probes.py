@@ -80,6 +80,11 @@ def resident_bytes(pid):
     return _field(f"{pid}/status", "VmRSS") * 1024
 
 
+def anonymous_bytes(pid):
+    """Heaps and stacks: without the program's own pages, which the kernel drops and rereads."""
+    return (_field(f"{pid}/status", "RssAnon") + _field(f"{pid}/status", "VmSwap")) * 1024
+
+
 def available_bytes():
     return _field("meminfo", "MemAvailable") * 1024
 

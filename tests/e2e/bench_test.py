@@ -16,6 +16,7 @@ from harness import (QUORATE, ROOT, Process, Resp, Serve, case, contains, encode
                      free_base_port, main, need, new_directory, resp, run, wait_until)
 
 sys.path.insert(0, str(ROOT / "tests" / "bench"))
+import levelling  # noqa: E402
 from generator import TOOLS, Load, run_load  # noqa: E402
 from report import (background, capacity, loads, page, results, rows, systems,  # noqa: E402
                     targets, turns)
@@ -287,6 +288,20 @@ def requests():
     intervals = [{"from_us": second * 10**6, "to_us": (second + 1) * 10**6,
                   "histogram": [[5, 60], [9, 40]]} for second in range(5)]
     equal(capacity.requests_between(intervals, 1.5, 3.25), 175)
+
+
+@case("the soak accepts a warm-up, cycles and a spike, but no steady growth and no short run")
+def soak_rule():
+    def passes(shape, count=720):
+        return levelling.has_levelled_off([shape(index) for index in range(count)], 0.05)
+    expect(passes(lambda index: min(index, 240)), "a warm-up")
+    expect(passes(lambda index: 100 + index % 50), "cycles")
+    expect(passes(lambda index: 10**6 if index == 719 else 100), "a spike")
+    expect(passes(lambda index: 100 if index < 480 else 105), "growth at the limit")
+    expect(not passes(lambda index: 100 if index < 480 else 106), "growth past the limit")
+    expect(not passes(lambda index: 100 + index % 50 + index / 20), "a leak under cycles")
+    expect(passes(lambda index: 1, levelling.SAMPLES_MIN), "enough samples")
+    expect(not passes(lambda index: 1, levelling.SAMPLES_MIN - 1), "too few samples")
 
 
 @case("in the setting of a cloud, a confirmed write waits for two links and a sync in each system",
