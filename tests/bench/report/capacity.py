@@ -3,6 +3,7 @@
 All nodes share this machine, so their rate says little. With a machine for each, the busiest loop
 would bound the rate, which makes the figure an estimate for separate machines.
 """
+import contextlib
 import resource
 import time
 
@@ -18,6 +19,9 @@ from .turns import TARGET_ROUNDS, TRIES, Entry, Row
 NODES = (3, 12, 24)
 READS = {"set": 0, "get": 100}
 CLIENTS_PER_NODE = 32
+# The scheduler divides the cores among processes. A single generator would get too little to keep
+# many nodes busy, and they would wake up for each request.
+NODES_PER_GENERATOR = 3
 SHARDS_PER_NODE = 4
 INTERVAL_MS = 100
 TURN_LENGTH = 0.5  # Times --seconds.
@@ -45,26 +49,32 @@ def requests_between(intervals, began, ended):
                (each["to_us"] - each["from_us"]) for each in intervals)
 
 
-def under_load(cluster, reads, seconds):
-    """The generator prints its first interval once it has made all its connections."""
-    def await_interval():
-        size = load.process.out_path.stat().st_size
-        wait_until(lambda: load.process.out_path.stat().st_size > size or load.has_ended(),
-                   START_LIMIT_S, "the load runs")
+def await_interval(load):
+    """A generator prints its first interval once it has made all its connections."""
+    size = load.process.out_path.stat().st_size
+    wait_until(lambda: load.process.out_path.stat().st_size > size or load.has_ended(),
+               START_LIMIT_S, "the load runs")
 
-    pids = list(cluster.pids().values())
-    with Load(cluster.ports("leader"), **cluster.flags(), reads=reads, cluster_aware=True,
-              clients=CLIENTS_PER_NODE * cluster.nodes, every_ms=INTERVAL_MS, warm_up_ms=0,
-              duration_ms=DAY_MS, timeout_ms=60000) as load:
-        await_interval()
+
+def under_load(cluster, reads, seconds):
+    pids, ports = list(cluster.pids().values()), cluster.ports("leader")
+    with contextlib.ExitStack() as stack:
+        loads = [stack.enter_context(Load(
+            ports, **cluster.flags(), reads=reads, cluster_aware=True,
+            clients=CLIENTS_PER_NODE * NODES_PER_GENERATOR, every_ms=INTERVAL_MS, warm_up_ms=0,
+            duration_ms=DAY_MS, timeout_ms=60000))
+            for _ in range(cluster.nodes // NODES_PER_GENERATOR)]
+        for load in loads:
+            await_interval(load)
         time.sleep(WARM_UP_SHARE * seconds)
         before = sample(pids)
         time.sleep(seconds)
         after = sample(pids)
-        await_interval()
-        load.interrupt()
-        load.figures(TOLERANCE)
-    requests = requests_between(load.intervals, before["at"], after["at"])
+        for load in loads:
+            await_interval(load)
+            load.interrupt()
+            load.figures(TOLERANCE)
+    requests = sum(requests_between(load.intervals, before["at"], after["at"]) for load in loads)
     expect(requests > 0, "no request was answered")
     busiest = max(b - a for a, b in zip(before["loops"], after["loops"]))
     return {"capacity": round(requests / busiest), "measured_us": round(seconds * 1e6),
