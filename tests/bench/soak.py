@@ -20,7 +20,6 @@ import ctypes
 import itertools
 import os
 import pathlib
-import re
 import shutil
 import signal
 import sys
@@ -36,6 +35,7 @@ from application_cluster import PASSWORD, ApplicationCluster
 from archiver import Archiver, now_ms, url_of
 from harness import Resp, Serve, Skip, equal, expect, http_get
 from hosts import CLONE_NEWNET, do
+from report.systems import metric
 from soak_load import LEADERLESS, LIMIT_S, RAFT, start_applications
 
 SAMPLE_S = 10
@@ -53,10 +53,6 @@ def metrics_page(cluster, node):
                                headers={"Authorization": f"Basic {login}"}, tls=cluster.settings)
     equal(status, 200, f"metrics of node {node}")
     return body.decode()
-
-
-def metric(page, name):
-    return float(re.search(rf"^quorate_{name} (\S+)", page, re.M)[1])
 
 
 def read_all(client):
@@ -106,10 +102,11 @@ class Soak:
         for node, process in self.cluster.processes.items():
             page = metrics_page(self.cluster, node)
             (self.options.output / f"node{node}.metrics").write_text(page)
-            equal(metric(page, "divergences_total"), 0, f"divergences at node {node}")
-            row["commands"] += self.increase(process, "commands", metric(page, "commands_total"))
+            equal(metric(page, "quorate_divergences_total"), 0, f"divergences at node {node}")
+            commands = metric(page, "quorate_commands_total")
+            row["commands"] += self.increase(process, "commands", commands)
             row[f"node{node} disk_mib"] = disk_usage(self.cluster.data_directory(node)) / MIB
-            row[f"node{node} log_mib"] = metric(page, "log_disk_bytes") / MIB
+            row[f"node{node} log_mib"] = metric(page, "quorate_log_disk_bytes") / MIB
         row["archiver disk_mib"] = disk_usage(self.archiver.destination) / MIB
         clients_s = self.increase(None, "clients", time.process_time())
         for name, process in self.processes().items():
@@ -157,8 +154,9 @@ class Soak:
             for application in self.applications:
                 expect(application.is_alive(), f"the application '{application.name}' has ended")
         page = metrics_page(self.cluster, 1)
-        table.row("node1: flushes; MiB logged", f"{metric(page, 'table_flushes_total'):.0f}; "
-                  f"{metric(page, 'log_written_bytes_total') / MIB:.0f}")
+        table.row("node1: flushes; MiB logged",
+                  f"{metric(page, 'quorate_table_flushes_total'):.0f}; "
+                  f"{metric(page, 'quorate_log_written_bytes_total') / MIB:.0f}")
 
     def judge_growth(self, table):
         expect(len(self.samples) >= levelling.SAMPLES_MIN, "the run was too short to judge")

@@ -11,6 +11,7 @@ import sys
 import threading
 import time
 import types
+import unittest.mock
 
 from harness import (QUORATE, ROOT, Process, Resp, Serve, case, contains, encode, equal, expect,
                      free_base_port, main, need, new_directory, resp, run, wait_until)
@@ -260,6 +261,24 @@ def pooling():
     contains(page.headline({"set": row}), "| SET | 70 | 0.70 (0.50 to 0.90) † |")
 
 
+@case("turns are not pooled across a change of the benchmark's scripts")
+def changed_method():
+    options = types.SimpleNamespace(seconds=1, keys=1)
+    with unittest.mock.patch.object(results, "METHOD", new_directory()):
+        before = results.pool_of(options)
+        (results.METHOD / "capacity.py").write_text("NODES_PER_GENERATOR = 3")
+        expect(results.pool_of(options) != before)
+
+
+@case("a turn that fails keeps the earlier turns of its entry")
+def late_failure():
+    rates = [7]
+    row = turns.Row("", [turns.Entry("a", "", None, lambda *_: {"ops_per_s": rates.pop()})])
+    with turns.Pool() as pool, contextlib.redirect_stderr(io.StringIO()):
+        cell = row.measure(pool, types.SimpleNamespace(rounds=3, keys=1))["a"]
+    equal((results.values(cell), results.problem(cell)), ([7], "failed: pop from empty list"))
+
+
 @case("sections are published with their own commits, and an older release fills no target")
 def commits():
     def measured(release, commit, *names):
@@ -322,6 +341,7 @@ def main_rows():
     sections = [*rows.TARGET_SECTIONS, "setups", "applications", "background", "failover", "large"]
     out = new_directory()
     names = {name for each in sections for name in rows.SECTIONS[each]} - {"compaction", "join"}
+    names.add("offered-cloud")
     line = [ROOT / "tests/bench/bench.py", "--only", ",".join(names), "--rounds", 1, "--seconds",
             0.5, "--keys", 2000, "--out", out, "--data", new_directory(), "--resume"]
     code, _, err = run(line, limit_s=1400, env={"QUORATE_BIN": QUORATE})

@@ -12,7 +12,7 @@ from generator import Load, run_load
 from harness import expect, wait_until
 
 from .loads import TOLERANCE
-from .results import attempt, problem
+from .results import attempt, problem, with_turn
 from .systems import START_LIMIT_S, Quorate
 from .turns import TARGET_ROUNDS, TRIES, Entry, Row
 
@@ -110,14 +110,13 @@ class CapacityRow(Row):
     def measure(self, _pool, options):
         resource.setrlimit(resource.RLIMIT_NOFILE,
                            [resource.getrlimit(resource.RLIMIT_NOFILE)[1]] * 2)
-        cells = {entry.name: {"runs": []} for entry in self.entries}
+        cells = {entry.name: {} for entry in self.entries}
         for nodes in NODES * min(options.rounds, self.rounds_max):
             entries = [entry for entry in self.entries
                        if entry.kind == nodes and not problem(cells[entry.name])]
             runs = attempt(one_round, nodes, entries, options) if entries else {}
             for name in (entry.name for entry in entries):
-                earlier = cells[name]["runs"]
-                cells[name] = runs if problem(runs) else {"runs": [*earlier, runs[name]]}
+                cells[name] = with_turn(cells[name], runs if problem(runs) else runs[name])
         return {entry.name: {"title": entry.title, **cells[entry.name]} for entry in self.entries}
 
 

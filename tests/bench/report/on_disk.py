@@ -7,11 +7,10 @@ again and again, so that reads reach the disk however much memory the machine ha
 import contextlib
 import functools
 import os
-import threading
 
 from .loads import generator
 from .systems import Kvrocks, Quorate
-from .turns import REDIS, Entry, sustained, target_row, under
+from .turns import REDIS, Entry, repeating, sustained, target_row, under
 
 MEMORY_MIB = 96
 VALUE_SIZE = 1024
@@ -46,17 +45,9 @@ def cached(reads, system, ports, seconds):
 
 
 def uncached(reads, system, ports, seconds):
-    def keep_evicting():
-        while not has_ended.wait(EVICT_EVERY_S):
-            evict(system.directory)
-    has_ended, thread = threading.Event(), threading.Thread(target=keep_evicting)
     evict(system.directory)
-    thread.start()
-    try:
+    with repeating(lambda: evict(system.directory), EVICT_EVERY_S):
         return cached(reads, system, ports, seconds)
-    finally:
-        has_ended.set()
-        thread.join()
 
 
 def rows(suffix, title, stores, load):

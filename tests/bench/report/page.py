@@ -57,7 +57,7 @@ def headline(saved):
     def ratio(name, peer):
         each, cells = verdicts[name, peer], saved[name]["cells"]
         is_short = min(targets.turn_s(cells[side])
-                       for side in ("quorate", peer)) < targets.SUSTAINED_S
+                       for side in ("quorate", peer)) < targets.HEADLINE_S
         return (f"{each['value']:.2f} ({min(each['samples']):.2f} to {max(each['samples']):.2f})"
                 + " †" * is_short)
 
@@ -73,7 +73,7 @@ def headline(saved):
     releases = sorted({release for name in names for release in results.build_of(saved[name])[:1]})
     head = ["load", "Quorate, per second", *(f"ratio to {deployed.TITLES[peer]}" for peer in peers)]
     return (f"{tables.table(head, lines)}\n\nMedians and ranges of rounds, from development builds "
-            f"of {' and '.join(releases)}. Turns last {targets.SUSTAINED_S} s and include their "
+            f"of {' and '.join(releases)}. Turns last {targets.HEADLINE_S} s and include their "
             "compactions, except that at † one side or both had short turns, which flatter writes.")
 
 

@@ -1,7 +1,7 @@
 """Results on disk: a JSON file for each row, {"title", "setting", "pool", "cells": {name: cell}}.
 
-A cell is one entry of a row. It has a "title", and "runs" with the figures of each turn, or the
-reason why there are none under "failed" or "absent". Invocations with the same "pool" add their
+A cell is one entry of a row. It has a "title", and "runs" with the figures of each turn. If turns
+are missing, the reason is under "failed" or "absent". Invocations with the same "pool" add their
 turns to the row, and each turn has the number of its "invocation".
 """
 import contextlib
@@ -20,6 +20,8 @@ from harness import QUORATE, ROOT, Skip, need, run
 
 from .systems import peer_program
 
+METHOD = pathlib.Path(__file__).parent  # Turns are not pooled across a change of these scripts.
+
 
 def attempt(measure, *arguments):
     """What `measure` returns, or a cell that says why there is nothing."""
@@ -31,6 +33,13 @@ def attempt(measure, *arguments):
         traceback.print_exc()
         without_paths = re.sub(r"(?<!\w)(/[\w.+-]+)+/", "", str(error) or repr(error))
         return {"failed": " ".join(without_paths.replace("|", " ").split())[:200]}
+
+
+def with_turn(cell, outcome):
+    """The cell after the `attempt` of another turn. A failure keeps the earlier turns."""
+    if problem(outcome):
+        return {**cell, **outcome}
+    return {"runs": [*cell.get("runs", []), outcome]}
 
 
 def problem(cell):
@@ -76,7 +85,8 @@ def build_of(row):
 
 def pool_of(options):
     """Equal for invocations that measure the same build in the same way."""
-    build = hashlib.sha256(pathlib.Path(QUORATE).read_bytes()).hexdigest()[:16]
+    files = [pathlib.Path(QUORATE), *sorted(METHOD.glob("*.py"))]
+    build = hashlib.sha256(b"".join(path.read_bytes() for path in files)).hexdigest()[:16]
     return f"{build}; {probes.hardware()}; {options.seconds:g} s; {options.keys} keys"
 
 

@@ -8,7 +8,7 @@ from .turns import TARGET_ROUNDS
 
 ROUNDS_MIN = 5
 MEMORY_KEYS = 20000000
-SUSTAINED_S = 30
+HEADLINE_S = 30
 VALUES_MIB_MIN = 10 * on_disk.MEMORY_MIB  # For the rows with 1 GB of data.
 HOLDS = {"≥": operator.ge, "≤": operator.le, "<": operator.lt}
 
@@ -40,7 +40,7 @@ class Comparison:
         values_mib = cell["runs"][0].get("more", {}).get("MiB of values", VALUES_MIB_MIN)
         if values_mib < VALUES_MIB_MIN:
             return f"with only {values_mib:.0f} MiB of values"
-        if self.row in rows.TARGET_ROWS and min(lengths) < SUSTAINED_S:
+        if self.row in rows.TARGET_ROWS and min(lengths) < HEADLINE_S:
             return f"turns of {' : '.join(f'{each:g} s' for each in dict.fromkeys(lengths))}"
         if keys != MEMORY_KEYS:
             return f"with {keys:,} keys"

@@ -7,7 +7,7 @@ import threading
 import probes
 from harness import wait_until
 
-from .results import attempt, problem
+from .results import attempt, problem, with_turn
 from .systems import Etcd, Kvrocks, Quorate, Redis
 
 TRIES = 3
@@ -32,6 +32,21 @@ class Entry:
     title: str
     kind: object
     turn: object
+
+
+@contextlib.contextmanager
+def repeating(action, every_s):
+    """Calls `action` periodically in another thread."""
+    def repeat():
+        while not has_ended.wait(every_s):
+            action()
+    has_ended, thread = threading.Event(), threading.Thread(target=repeat)
+    thread.start()
+    try:
+        yield
+    finally:
+        has_ended.set()
+        thread.join()
 
 
 class Pool:
@@ -65,22 +80,16 @@ class Pool:
     def turn_of(self, key):
         """Yields that system. The others start no background work meanwhile."""
         def keep_others_busy():
-            while not has_ended.wait(BUSY_EVERY_S):
-                for other in others:
-                    attempt(other.stay_busy)
+            for other in others:
+                attempt(other.stay_busy)
 
         system = self.get(key)
         others = [each for each in self.systems.values() if each is not system]
         for other in others:
             attempt(other.stay_busy)  # A broken system fails in its own turn.
             attempt(other.settle)
-        has_ended, thread = threading.Event(), threading.Thread(target=keep_others_busy)
-        thread.start()
-        try:
+        with repeating(keep_others_busy, BUSY_EVERY_S):
             yield system
-        finally:
-            has_ended.set()
-            thread.join()
 
 
 def counted_load(system, load, at, seconds, is_sustained):
@@ -179,20 +188,20 @@ class Row:
         its system is started anew for the others."""
         def prepare(entry):
             pool.get(self.pool_key(entry, options))
-            return {"runs": []}
+            return {}
 
-        def add_run(entry):
+        def take_turn(entry):
             with pool.turn_of(self.pool_key(entry, options)) as system:
-                run = entry.turn(system, options)
-            return {"runs": [*cells[entry.name]["runs"], run]}
+                return entry.turn(system, options)
 
         cells = {entry.name: {} for entry in self.entries}
         turns = min(options.rounds, self.rounds_max) * self.turns_per_round
-        for number, step in enumerate([prepare] + [add_run] * turns):
+        for number, step in enumerate([prepare] + [take_turn] * turns):
             first = number % len(self.entries)
             for entry in self.entries[first:] + self.entries[:first]:
                 if not problem(cells[entry.name]):
-                    cells[entry.name] = attempt(step, entry)
+                    outcome = attempt(step, entry)
+                    cells[entry.name] = with_turn(cells[entry.name], outcome) if outcome else {}
                     if problem(cells[entry.name]):
                         pool.drop(self.pool_key(entry, options))
         return {entry.name: {"title": entry.title, **cells[entry.name]} for entry in self.entries}
