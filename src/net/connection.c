@@ -320,6 +320,7 @@ void connection_take_input(struct connection *connection, ssize_t size)
         return;
     }
     if (size < 0) {
+        connection->has_timed_out |= size == UV_ETIMEDOUT;
         if (size != UV_EOF || connection->session == NULL) {
             connection_break(connection);
         }

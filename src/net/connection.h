@@ -80,6 +80,8 @@ void connection_wake(struct connection *connection);
  * the input of a broken one is still read. */
 void connection_write_now(struct connection *connection);
 bool connection_is_encrypted(const struct connection *connection);
+/* Whether a read or write has failed because TCP gave up. It may be asked during `closed`. */
+bool connection_has_timed_out(const struct connection *connection);
 
 /* For the listener alone: takes the client of `fd` (-1: the next that waits), or refuses it. */
 void connection_accept(struct listener *listener, int fd);

@@ -16,6 +16,7 @@ static void end_write(struct connection *connection, int status)
     connection->is_stuck = false;
     buf_deinit(&connection->writing);
     if (status != 0) {
+        connection->has_timed_out |= status == UV_ETIMEDOUT;
         connection_break(connection);
         return;
     }
@@ -99,6 +100,7 @@ static bool write_output(struct connection *connection, struct buf *output)
     const uv_buf_t piece = {.base = (char *)(uintptr_t)all.data, .len = all.size};
     const int written = uv_try_write((uv_stream_t *)&connection->socket, &piece, 1);
     if (written < 0 && written != UV_EAGAIN) {
+        connection->has_timed_out |= written == UV_ETIMEDOUT;
         return false;
     }
     if (written > 0) {
@@ -152,6 +154,11 @@ void connection_write_now(struct connection *connection)
 {
     struct buf *output = connection->listener->options.owner.output(connection->session);
     (void)connection_send_output(connection, output); /* Reading finds a failure too. */
+}
+
+bool connection_has_timed_out(const struct connection *connection)
+{
+    return connection->has_timed_out;
 }
 
 bool connection_is_encrypted(const struct connection *connection)

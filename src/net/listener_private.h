@@ -70,6 +70,7 @@ struct connection {
     bool is_probed; /* Whether it has gone (connection_owner). */
     bool is_leaving; /* Our side is shut down; what comes is thrown away until the client ends. */
     bool is_closing;
+    bool has_timed_out;
     bool is_stuck;   /* Its replies do not move: it is read ahead. */
     bool is_overrun; /* That took too much: what it has sent ahead, and sends, is thrown away. */
     bool was_told;   /* Of the overrun. */

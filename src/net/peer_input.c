@@ -223,6 +223,10 @@ int peer_input_new(struct loop *loop,
     listener_options.limits.read_size = READ_SIZE;
     /* A link bounds what it returns, and input must not wait for that. */
     listener_options.limits.output_stop = SIZE_MAX;
+    /* The link finds out when its returned frames are stuck. */
+    listener_options.limits.stall_ms = UINT32_MAX;
+    /* After a failed write, the peer's last frames are still read. */
+    listener_options.limits.finishes_at_eof = true;
     listener_options.limits.keepalive_s = 10;
     const int result = listener_new(loop, &listener_options, &input->listener, error, error_size);
     if (result != Q_OK) {

@@ -35,6 +35,8 @@
 /* Of one read: while the peer may return frames, and otherwise. */
 #define READ_SIZE       ((size_t)64 * 1024)
 #define SMALL_READ_SIZE ((size_t)4 * 1024)
+/* A control connection is replaced when returned frames are missing this many times in a row. */
+#define GAPS_MAX 2
 
 enum link_state { LINK_WAITING, LINK_DIALLING, LINK_HANDSHAKING, LINK_CONNECTED, LINK_BREAKING };
 
@@ -63,8 +65,10 @@ struct peer_link {
     uint64_t reason_at_ms;
     struct peer_link_stats stats;
     struct duplex duplex;
-    struct peer_carrier *carrier; /* Borrowed; NULL = none. Only while CONNECTED. */
-    struct buf input;             /* Owned. Reading also tells when the peer hangs up. */
+    struct peer_carrier *carrier; /* Borrowed; NULL = none. Written to only while CONNECTED. */
+    uint64_t source_serial; /* Of the accepted connection that brought the peer's last frame. */
+    uint32_t gaps;          /* In the frame numbers there, since a returned frame last arrived. */
+    struct buf input;       /* Owned. Reading also tells when the peer hangs up. */
     bool ignores_input; /* Of this connection: it has brought something other than such frames. */
     struct tls_channel *tls; /* Owned; NULL = this connection is plain. */
     struct buf ciphertext;   /* Owned. Room for one read. */
@@ -176,8 +180,12 @@ static void break_off(struct peer_link *link, const char *reason)
     }
     note_life(link);
     link->state = LINK_BREAKING;
-    /* Queued frames must not arrive among those of the next connection. */
-    leave_carrier(link, carrier_queue_size(link) > 0);
+    duplex_reset(&link->duplex);
+    /* A carrier with queued frames is closed by become_connected. Until then it shows that a peer
+     * whose proxy refuses connections is still running. */
+    if (carrier_queue_size(link) == 0) {
+        leave_carrier(link, false);
+    }
     loop_unmark(&link->work);
     uv_close((uv_handle_t *)&link->socket, socket_closed);
     if (!link->in_message) {
@@ -235,6 +243,27 @@ static void reserve(uv_handle_t *handle, size_t suggested, uv_buf_t *out)
     *out = uv_buf_init((char *)room, (unsigned)size);
 }
 
+/* Only control frames change connections before all earlier ones have arrived. */
+static bool is_out_of_sequence(const struct peer_link *link, const struct frame *frame)
+{
+    const uint16_t last = link->duplex.received;
+    return link->is_control && last != 0 && frame->number != 0 &&
+           frame->number != last % UINT16_MAX + 1;
+}
+
+/* Drops a returned frame that later ones have overtaken on the peer's own connection. */
+static void take_frame(struct peer_link *link, const struct frame *frame)
+{
+    link->gaps = 0;
+    if (is_out_of_sequence(link, frame)) {
+        return;
+    }
+    if (frame->from > frame->to) {
+        duplex_note(&link->duplex, frame, turn_ms(link));
+    }
+    link->options.receive(link->options.context, frame);
+}
+
 /* False: the input is not a frame of the peer for this node. */
 static bool take_frames(struct peer_link *link)
 {
@@ -251,10 +280,7 @@ static bool take_frames(struct peer_link *link)
             !frame_is_for(&frame, options->self(options->context))) {
             return false;
         }
-        if (frame.from > frame.to) {
-            duplex_note(&link->duplex, &frame, turn_ms(link));
-        }
-        options->receive(options->context, &frame);
+        take_frame(link, &frame);
         buf_trim(&link->input, size);
     }
     return true;
@@ -262,14 +288,16 @@ static bool take_frames(struct peer_link *link)
 
 static void take_input(struct peer_link *link, size_t size)
 {
-    if (size == 0 || link->ignores_input) {
+    if (size == 0) {
         return;
     }
-    buf_added(&link->input, size);
-    frame_input_report(&link->input, FRAME_SHARES, link->options.data_arrived,
-                       link->options.context);
-    if (!take_frames(link)) {
-        link->ignores_input = true;
+    if (!link->ignores_input) {
+        buf_added(&link->input, size);
+        frame_input_report(&link->input, FRAME_SHARES, link->options.data_arrived,
+                           link->options.context);
+        link->ignores_input = !take_frames(link);
+    }
+    if (link->ignores_input) {
         buf_clear(&link->input);
         if (gets_returned_frames(link)) {
             break_off(link, "it has sent a damaged frame, or something else");
@@ -376,6 +404,9 @@ static void flush(struct loop_work *work)
 
 static void become_connected(struct peer_link *link)
 {
+    /* A backlog must not arrive among new frames. What the kernel or TLS has taken still may. */
+    leave_carrier(link, carrier_queue_size(link) > 0);
+    link->gaps = 0;
     link->state = LINK_CONNECTED;
     link->connected_at_ms = clock_monotonic_ms();
     link->failures = 0;
@@ -573,6 +604,7 @@ void peer_link_close(struct peer_link *link)
     loop_unmark(&link->work);
     uv_close((uv_handle_t *)&link->timer, timer_closed);
     dialer_close(link->dialer);
+    leave_carrier(link, carrier_queue_size(link) > 0);
     if (link->state == LINK_DIALLING) {
         link->state = LINK_WAITING;
     } else {
@@ -645,18 +677,30 @@ void peer_link_end(struct peer_link *link)
     loop_mark(link->loop, LOOP_PEERS, &link->work);
 }
 
-/* Only the node's view of the data connection depends on whether frames were lost. */
+/* The owner learns of lost data frames as of a break. The link's own connection stays open: a peer
+ * that has no connection from this node and cannot dial it concludes that it has exited. */
 static void lose_carrier(struct peer_link *link, bool closes)
 {
     const bool loses_data = !link->is_control && duplex_has_returned_frames(&link->duplex);
-    /* The listener does not say why a connection has ended. */
-    const bool has_timed_out =
-        turn_ms(link) >= link->duplex.waits_since_ms + UNACKNOWLEDGED_MAX_MS * 5 / 6;
+    const bool has_timed_out = connection_has_timed_out(link->carrier->connection);
     leave_carrier(link, closes);
-    if (loses_data) {
-        link->stats.timeouts += has_timed_out;
-        break_off(link, "the peer's own connection has ended");
+    if (!loses_data) {
+        return;
     }
+    Q_CHECK(!link->in_message);
+    link->stats.timeouts += has_timed_out;
+    buf_clear(&link->queue);
+    link->options.changed(link->options.context, link->options.peer, false);
+    if (link->state == LINK_CONNECTED) {
+        link->options.changed(link->options.context, link->options.peer, true);
+    }
+}
+
+/* A gap in the numbers on one connection of the peer stands for frames that it has returned. */
+static void count_gap(struct peer_link *link, const struct frame *frame, uint64_t serial)
+{
+    link->gaps = serial == link->source_serial ? link->gaps + is_out_of_sequence(link, frame) : 0;
+    link->source_serial = serial;
 }
 
 void peer_link_note_frame(struct peer_link *link,
@@ -683,7 +727,11 @@ void peer_link_note_frame(struct peer_link *link,
         carrier->link = link;
         set_socket_options(connection_descriptor(carrier->connection));
     }
+    count_gap(link, frame, carrier->serial);
     duplex_note(&link->duplex, frame, turn_ms(link));
+    if (link->gaps >= GAPS_MAX) {
+        break_off(link, "returned frames do not arrive");
+    }
 }
 
 void peer_carrier_deinit(struct peer_carrier *carrier)

@@ -13,9 +13,9 @@
  * the protocols expect of any network. What was queued when a connection broke is lost as well.
  *
  * While its own connection is up, a link may write on the one that the peer has dialled instead
- * (wire/duplex.h). If that ends with frames under way, the link breaks as if its own had. A link
- * reads what the peer returns in that way, or sends back because it cannot connect to this node
- * (peer_input_send_back).
+ * (wire/duplex.h). If that ends with data frames under way, the link reports a break and at once a
+ * new connection, but keeps its socket. A link reads what the peer returns in that way, or sends
+ * back because it cannot connect to this node (peer_input_send_back).
  *
  * With TLS a link counts as connected once the peer has shown a node certificate for its host.
  * Where the policy allows plain connections, a peer that hangs up on the first TLS message is taken
