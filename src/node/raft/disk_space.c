@@ -326,8 +326,8 @@ static void hand_over(struct replica *replica)
     for (size_t i = 0; i < shard->replicas.count; i++) {
         const node_id id = shard->replicas.nodes[(i + replica->group) % shard->replicas.count];
         const struct raft_progress *progress = raft_progress_of(raft, id);
-        if (progress != NULL && progress->match_index >= raft->commit_index &&
-            (follower_is_ready(replica, id) || id == follower_best(replica)) &&
+        const bool has_log = progress != NULL && progress->match_index >= raft->commit_index;
+        if ((follower_is_ready(replica, id) || (has_log && id == follower_best(replica))) &&
             node_disk_level(groups, id) == DISK_OK &&
             links_silent_ms(groups->links, id) < groups->ctx->options.election_min_ms) {
             replica_wake(replica);

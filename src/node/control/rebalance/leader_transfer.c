@@ -55,7 +55,8 @@ bool leader_is_misplaced(const struct control *control, const struct cluster_sha
            has_slow_disk(control, &shard->replicas);
 }
 
-/* Leadership can be handed to it at once. */
+/* Whether the node could take over without a long pause. It may lack the newest commits: under
+ * steady writes the slowest follower always does, and the transfer waits for it. */
 static bool can_lead(const struct control *control, const struct replica *replica, node_id id)
 {
     const struct raft *raft = &replica->raft;
@@ -65,7 +66,6 @@ static bool can_lead(const struct control *control, const struct replica *replic
            progress != NULL && raft_configuration_keeps_voter(&raft->configuration, id) &&
            node_disk_level(control->groups, id) == DISK_OK && follower_is_ready(replica, id) &&
            !replica_health_may_be_applying(control, replica->group, id) &&
-           progress->match_index >= raft->commit_index &&
            links_silent_ms(control->links, id) < control->ctx->options.election_min_ms;
 }
 

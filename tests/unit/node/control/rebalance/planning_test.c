@@ -321,6 +321,39 @@ TEST(groups_come_to_be_led_by_whom_the_map_prefers)
     world_close(&world);
 }
 
+static enum world_verdict delay_from_node_1(struct world *in, const struct world_message *message)
+{
+    if (message->from != 1) {
+        return WORLD_PASS;
+    }
+    world_post(in, message, in->now_ms + 30);
+    return WORLD_DROP;
+}
+
+TEST(leadership_returns_to_a_node_that_acknowledges_every_write_after_its_commit)
+{
+    prepare_world(3, 1, 3);
+    world.options.prefer_after_ms = 500;
+    root_open(&world);
+    world_run_for(&world, 12000);
+    REQUIRE(preferred(1) == 1 && leader_of(1) == 1);
+    world.judge = delay_from_node_1;
+    node_transfer(world.places[1].node->groups, 1, 2);
+    world_run_for(&world, 200);
+    REQUIRE(leader_of(1) == 2);
+    const uint64_t until_ms = world.now_ms + 3000;
+    while (leader_of(1) != 1 && world.now_ms < until_ms) {
+        struct answer answer = {0};
+        answer_set(&world, 2, &answer, "key", "value");
+        answer_wait(&world, &answer);
+        EXPECT(answer_starts(&answer, "OK"));
+        answer_deinit(&answer);
+        world_run_for(&world, 10);
+    }
+    EXPECT(leader_of(1) == 1);
+    world_close(&world);
+}
+
 TEST(leadership_does_not_go_to_and_fro)
 {
     world_prepare(&world, 3);
@@ -364,5 +397,6 @@ TEST_MAIN(CASE(a_drained_node_is_emptied_and_gets_its_share_again),
           CASE(a_node_that_has_nothing_to_say_does_not_count_as_dead),
           CASE(nodes_that_join_get_their_share_and_one_that_goes_gives_its_back),
           CASE(groups_come_to_be_led_by_whom_the_map_prefers),
+          CASE(leadership_returns_to_a_node_that_acknowledges_every_write_after_its_commit),
           CASE(leadership_does_not_go_to_and_fro),
           CASE(without_the_setting_whoever_leads_goes_on))
