@@ -229,18 +229,19 @@ static void draw_replication(struct sim_options *out, uint64_t seed)
     }
 }
 
-/* Of the kinds of disk damage, `backup` and `files` take effect least often. In 70 of 1,000 seeds
- * they come early, and five replicas leave room for the other kinds. The recorded seeds have other
- * remainders. */
+/* Of the kinds of disk damage, `backup`, `files` and `wipe` take effect least often. In one seed in
+ * eight they come early, and five replicas leave room for the other kinds. Seeds below 100 are left
+ * as they are, because tests and plants rely on their runs. */
 static bool favour_rare_damage(struct sim_options *out)
 {
-    if (out->seed % 8 != 1 || out->seed % 1000 < 370 || out->seed % 1000 >= 930) {
+    if (out->seed % 8 != 1 || out->seed < 100) {
         return false;
     }
     out->node_count = out->node_count > 5 ? out->node_count : 5;
     out->replication = 5;
     out->fault_interval_us[FAULT_BACKUP] = SECOND / 4;
     out->fault_interval_us[FAULT_FILES] = SECOND;
+    out->fault_interval_us[FAULT_WIPE] = 3 * SECOND / 2;
     return true;
 }
 
