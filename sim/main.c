@@ -13,8 +13,9 @@
 #define SHRINK_LIMIT_MS 120000
 
 /* Read by jemalloc. Each start of a node and each seed allocates what the one before has freed, so
- * pages are kept and are huge: returning and faulting them in again took a sixth of a run. */
-const char *malloc_conf = "dirty_decay_ms:-1,muzzy_decay_ms:-1,oversize_threshold:0,thp:always";
+ * pages are kept and are huge: returning and faulting them in again took a sixth of a run. Those
+ * that stay free for 30 s are returned, or a worker would keep the memory of its largest seed. */
+const char *malloc_conf = "dirty_decay_ms:30000,muzzy_decay_ms:0,oversize_threshold:0,thp:always";
 
 struct replay {
     const struct campaign_options *campaign;
