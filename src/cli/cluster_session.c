@@ -189,16 +189,20 @@ int cluster_session_ask(struct cluster_session *session,
     do {
         bool is_answered = true;
         result = cluster_session_open(session);
-        result = result == Q_OK ? cluster_session_send(session, commands) : result;
+        const bool is_open = result == Q_OK;
+        result = is_open ? cluster_session_send(session, commands) : result;
         for (size_t i = 0; i < count && result == Q_OK; i++) {
             result = cluster_session_next(session);
             const struct resp_connection *reply = session->connection;
+            session->doubt_count +=
+                result == Q_OK && resp_connection_outcome(reply) == REPLY_OUTCOME_IN_DOUBT;
             if (result == Q_OK && is_answered &&
                 (resp_connection_may_retry(reply) || (take != NULL && !take(context, i, reply)))) {
                 copy_text(reply->items, session->error, sizeof session->error);
                 is_answered = false;
             }
         }
+        session->doubt_count += is_open && result != Q_OK;
         result = is_answered ? result : Q_EUNAVAILABLE;
     } while (result != Q_OK && !session->is_refused && retry_again(&retry));
     return result;

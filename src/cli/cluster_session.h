@@ -26,6 +26,7 @@ struct cluster_session {
     bool has_option_prefix;             /* Trailing options are off: use Q.WITH. */
     bool is_refused;                    /* The login or the cluster is wrong: waiting is in vain. */
     char error[SESSION_ERROR_SIZE];
+    uint64_t doubt_count; /* Grows when an attempt of cluster_session_ask has no known outcome. */
     /* Private. */
     uint64_t used_at_ms;
     uint64_t move_count; /* The locator's, when the connection was made. */

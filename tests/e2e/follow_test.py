@@ -278,6 +278,39 @@ def abandoned():
             wait_until(lambda left=left: findings() == left, LIMIT_S, "the hold has ended")
 
 
+@case("a flush of the copy is noticed although the reply to Q.HOLDEXPIRY is lost")
+def lost_hold_reply():
+    def with_lost_reply():
+        """The commands of the migration, through a relay that loses that reply in keyspace 3."""
+        holds = []
+
+        def lose_reply(request):
+            if b"Q.HOLDEXPIRY" in request:
+                holds.append(request)
+                if len(holds) == 2:
+                    here(3).ok("Q.HOLDEXPIRY")
+                    raise ConnectionResetError
+
+        relayed = Importer(source.address, cluster, "--all")
+        relay = Relay(cluster.resp(1), lose_reply)
+        relayed.command[relayed.command.index("--url") + 1] = f"redis://{relay.address}"
+        return relayed
+
+    with Redis() as source:
+        pipeline(source.connection, [("SET", "k", 1), ("SELECT", 3), ("SET", "k", 1)])
+        with importer(source, "--all") as following:
+            following.catch_up(source)
+        here(3).ok("FLUSHDB")
+        with with_lost_reply() as following:
+            expect_copy(source, 0, 3)
+            pipeline(here(3), [("FLUSHDB",), ("SET", "k", "the count is right")])
+            contains(with_lost_reply().run("--cut-over", "--pause-ms", 20000, code=1),
+                     "keyspace 3 lost its reply, so the importer has to load a new snapshot")
+            following.says(" from offset ", 2)
+            following.cut_over()
+            expect_copy(source, 0, 3)
+
+
 @case("functions come with the snapshot and the stream")
 def functions():
     def library(name):

@@ -98,21 +98,24 @@ int attach_check_target(struct follower *follower)
     return result;
 }
 
-/* Stops expiry in a keyspace of the import. A cut-over may have ended the import meanwhile, and
- * then the hold must not stay. *out_shards had none. */
-static int hold_expiry(struct follower *follower, struct space *space, int64_t *out_shards)
+/* target_hold_expiry for a keyspace of the import. A cut-over may have ended the import meanwhile,
+ * and then a new hold must not stay. */
+static int hold_expiry(struct follower *follower, struct space *space)
 {
     struct checkpoint *checkpoint = &follower->checkpoint;
-    int result = target_ask_number(&follower->target, &space->reader, "Q.HOLDEXPIRY", out_shards);
-    if (result != Q_OK || *out_shards == 0) {
+    int result = target_hold_expiry(&follower->target, &space->reader);
+    if (result != Q_ESTALE) {
         return result;
     }
+    char reason[TARGET_ERROR_SIZE];
+    memcpy(reason, follower->target.error, sizeof reason);
     result = follower_save(follower);
     if (result == Q_ELOCKED &&
         (checkpoint->phase == PHASE_NONE || checkpoint->phase == PHASE_CLOSED)) {
-        (void)target_ask_number(&follower->target, &space->reader, "Q.RESUMEEXPIRY", out_shards);
+        int64_t shards = 0;
+        (void)target_ask_number(&follower->target, &space->reader, "Q.RESUMEEXPIRY", &shards);
     }
-    return result;
+    return result == Q_OK ? target_fail(&follower->target, Q_ESTALE, "%s", reason) : result;
 }
 
 int attach_database(struct follower *follower, unsigned database, struct space **out_space)
@@ -122,7 +125,6 @@ int attach_database(struct follower *follower, unsigned database, struct space *
     if (*out_space != NULL || (checkpoint->database >= 0 && database != checkpoint->database)) {
         return Q_OK;
     }
-    int64_t shards = 0;
     int result = check_keyspace(follower, database);
     result = result == Q_OK ? lanes_open(&follower->lanes, database, out_space) : result;
     if (result != Q_OK) {
@@ -134,7 +136,8 @@ int attach_database(struct follower *follower, unsigned database, struct space *
     }
     checkpoint->databases[checkpoint->database_count++] = database;
     result = follower_save(follower);
-    return result == Q_OK ? hold_expiry(follower, *out_space, &shards) : result;
+    result = result == Q_OK ? hold_expiry(follower, *out_space) : result;
+    return result == Q_ESTALE ? Q_OK : result; /* A new keyspace has had no hold. */
 }
 
 /* ---- links ---- */
@@ -285,13 +288,8 @@ static int check_history(struct follower *follower, size_t index)
 static int reopen_keyspace(struct follower *follower, unsigned database)
 {
     struct space *space = NULL;
-    int64_t shards = 0;
-    int result = lanes_open(&follower->lanes, database, &space);
-    result = result == Q_OK ? hold_expiry(follower, space, &shards) : result;
-    return result != Q_OK || shards == 0
-               ? result
-               : target_fail(&follower->target, Q_ESTALE, "keyspace %s was flushed or resharded",
-                             space->reader.label);
+    const int result = lanes_open(&follower->lanes, database, &space);
+    return result == Q_OK ? hold_expiry(follower, space) : result;
 }
 
 static int resume(struct follower *follower)

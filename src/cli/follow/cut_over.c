@@ -136,27 +136,24 @@ static int open_keyspaces(struct cut_over *cut_over)
     return result;
 }
 
-/* A shard without a hold was flushed, or added before cluster version 5, so it may have lost keys.
- * An attempt whose reply is lost hides that, and leaves only check_counts to notice. */
+/* Has the importer replace a copy that may have lost keys together with its hold on expiry. */
 static int check_holds(struct cut_over *cut_over)
 {
     struct target *target = &cut_over->observer->target;
     int result = open_keyspaces(cut_over);
     for (size_t i = 0; i < cut_over->lanes.space_count && result == Q_OK; i++) {
         struct cluster_session *reader = &cut_over->lanes.spaces[i].reader;
-        int64_t shards = 0;
-        result = target_ask_number(target, reader, "Q.HOLDEXPIRY", &shards);
-        if (result == Q_OK && shards > 0) {
+        result = target_hold_expiry(target, reader);
+        if (result == Q_ESTALE) {
+            char reason[TARGET_ERROR_SIZE];
+            memcpy(reason, target->error, sizeof reason);
             result = change_phase(cut_over->observer, PHASE_LOADING);
             if (result != Q_OK && cut_over->observer->checkpoint.phase != PHASE_LOADING) {
-                /* Another cut-over has been faster. */
+                int64_t shards = 0; /* Another cut-over has been faster. */
                 (void)target_ask_number(target, reader, "Q.RESUMEEXPIRY", &shards);
             }
-            return target_fail(
-                target, Q_ESTALE,
-                "keyspace %s was flushed or resharded, so the importer has to load a "
-                "new snapshot",
-                reader->label);
+            return target_fail(target, Q_ESTALE, "%s, so the importer has to load a new snapshot",
+                               reason);
         }
     }
     return result;

@@ -84,3 +84,18 @@ int target_ask_number(struct target *target,
     }
     return result;
 }
+
+int target_hold_expiry(struct target *target, struct cluster_session *reader)
+{
+    const uint64_t doubt_count = reader->doubt_count;
+    int64_t shards = 0;
+    const int result = target_ask_number(target, reader, "Q.HOLDEXPIRY", &shards);
+    if (shards > 0) {
+        return target_fail(target, Q_ESTALE, "keyspace %s was flushed or resharded", reader->label);
+    }
+    if (reader->doubt_count != doubt_count && result != Q_EINVAL) {
+        return target_fail(target, Q_ESTALE, "the check for a flush of keyspace %s lost its reply",
+                           reader->label);
+    }
+    return result;
+}

@@ -33,6 +33,10 @@ int target_ask_number(struct target *target,
                       struct cluster_session *reader,
                       const char *command,
                       int64_t *out_number);
+/* Stops expiry in a keyspace. Q_OK: every shard had the hold already. Q_ESTALE: one had none, so it
+ * was flushed, or added before cluster version 5; or an attempt with an unknown outcome may have
+ * hidden that. Other results as of target_ask. */
+int target_hold_expiry(struct target *target, struct cluster_session *reader);
 /* Sets `error`, and returns `result`. */
 int target_fail(struct target *target, int result, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
