@@ -210,7 +210,9 @@ static void free_parts(struct copy_sender *sender, struct stream *stream, uint32
 /* The time of the Q.HOLDEXPIRY that goes with the keys; 0 = none. */
 static uint64_t hold_of(const struct copy_sender *sender)
 {
-    return sender->head.defers_expiry ? sender->replica->machine.meta.layout.expiry_held_ms : 0;
+    return node_has_version(sender->control->ctx, CLUSTER_VERSION_5)
+               ? sender->replica->machine.meta.layout.expiry_held_ms
+               : 0;
 }
 
 static void send_part(struct copy_sender *sender, uint16_t target, struct part *part)
