@@ -90,7 +90,8 @@ static void fill_create(const struct node *node, uint16_t number, struct cluster
         processes += node_is_alive(node->control, map->nodes[i].id) &&
                      map->nodes[i].state == CLUSTER_NODE_NORMAL && map->nodes[i].first_cell == 0;
     }
-    /* With too few nodes alive, a replica on a dead node is better than a refusal. */
+    /* With too few nodes alive, a replica on a dead node is better than a refusal. The retry
+     * in ask() does not cover CLUSTER_RF_ALL, which would be accepted with fewer replicas. */
     if (processes < cluster_map_replication(map, first)) {
         command->dead_count = 0;
     }

@@ -21,7 +21,8 @@
 #define LARGE_PATIENCE_FACTOR 8
 /* After a renewal of this length, the next one may outlast a claim for memory. */
 #define SLOW_RENEWAL_MS (LEDGER_LAPSE_TICKS * LEDGER_TICK_MS / 2)
-/* Locks outlive a crashed coordinator by up to this much more. */
+/* The longest delay of a renewal. It is added to the patience, so locks outlive a crashed
+ * coordinator by as much more. Each restart after an abort may double that (calls.c). */
 #define RENEWAL_DELAY_MS_MAX 20000
 
 static uint64_t now_ms_of(const struct coordination *transaction)
