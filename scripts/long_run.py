@@ -9,7 +9,8 @@ source: the table names the parts that passed only on an earlier one, and --agai
 parts even if they have passed. A part that skips a case fails. The exit code is 0 when every chosen
 part has passed. The results, the seed and the logs are kept in build/long-run; remove it to start a
 new run. --results carries the seed and the results between checkouts: FILE is read first if it
-exists, and written at the end.
+exists, and written at the end. A part that failed or was interrupted leaves out the suites that
+have passed, unless --again is given.
 """
 import argparse
 import concurrent.futures
@@ -39,6 +40,8 @@ RUNNER = [sys.executable, str(ROOT / "scripts" / "run_tests.py"), "--long"]
 PART_LIMIT_MINUTES = 30
 # With this many suites for each part, a hash of their names spreads them evenly enough.
 HASHED_SUITES_MIN = 8
+# The runner's line for a suite without failed or skipped cases.
+PASSED_SUITE = re.compile(r"ok   (.*?)(?: \[.*\])? \((\d+) cases, [\d.]+ s,")
 # What users get is built from these files. Each result records their hash as its source.
 PRODUCT = ["src", "include", "console", ":!console/tests", "examples", "packaging", "Dockerfile",
            "CMake*", "docs/reference/openapi", "scripts/*.cmake", "scripts/install_*.sh",
@@ -93,17 +96,26 @@ RULES = [
 ]
 
 
+# The suites that have passed in a part that has not: their number of cases, and their source.
+Progress = dict[str, tuple[int, str]]
+
+
+def pattern_of(suites: list[str]) -> str:
+    return f"^({'|'.join(map(re.escape, suites))})$"
+
+
 @dataclasses.dataclass
 class Part:
     name: str
-    command: list[str]
+    command: list[str]  # Its last argument is added: a pattern of the suites to run.
+    suites: list[str]
     slice: str = "1/1"
     lane: Lane = Lane.TIMED
 
     @property
     def result_name(self) -> str:
         """A result holds only for the suites and the slice that its part had then."""
-        suites = hashlib.sha256(f"{self.command[-1]} {self.slice}".encode()).hexdigest()
+        suites = hashlib.sha256(f"{pattern_of(self.suites)} {self.slice}".encode()).hexdigest()
         return f"{self.name}-{suites[:8]}.json"
 
 
@@ -116,7 +128,7 @@ class Result:
     minutes: float
     runs: int
     failed_at_first: int  # The cases that failed in the part's first run.
-    source: str  # From `source_name`, or "edited" if the source changed while the part ran.
+    source: str  # From `source_name`, or "edited" if the part's suites ran on several sources.
     commit: str
 
 
@@ -143,7 +155,7 @@ def divide(suites: list[str], rules: list[Rule]) -> list[Part]:
         count = rule.count if rule.is_sliced and own else min(rule.count, len(own))
         for index, chosen in enumerate([own] * count if rule.is_sliced else deal(own, count)):
             parts.append(Part(f"{rule.name}-{index + 1}" if count > 1 else rule.name,
-                              [*RUNNER, "--only", f"^({'|'.join(map(re.escape, chosen))})$"],
+                              [*RUNNER, "--only"], chosen,
                               f"{index + 1}/{count}" if rule.is_sliced else "1/1", rule.lane))
     return parts
 
@@ -196,11 +208,19 @@ class Record:
     def add(self, part: Part, result: Result) -> None:
         write_json(self.directory / part.result_name, dataclasses.asdict(result))
 
+    def progress_of(self, part: Part) -> Progress:
+        path = self.directory / f"progress-{part.result_name}"
+        return dict(json.loads(path.read_text())) if path.exists() else {}
+
+    def set_progress(self, part: Part, progress: Progress) -> None:
+        write_json(self.directory / f"progress-{part.result_name}", progress)
+
 
 def save(parts: list[Part], record: Record, path: Path) -> None:
     results = {part.result_name: dataclasses.asdict(result) for part in parts
                if (result := record.result_of(part)) is not None}
-    write_json(path, {"seed": record.seed, "results": results})
+    progress = {part.result_name: suites for part in parts if (suites := record.progress_of(part))}
+    write_json(path, {"seed": record.seed, "results": results, "progress": progress})
 
 
 def load(parts: list[Part], records: Path, current_source: Callable[[], str], path: Path) -> Record:
@@ -210,6 +230,8 @@ def load(parts: list[Part], records: Path, current_source: Callable[[], str], pa
     if saved["seed"] != record.seed:
         raise ValueError(f"{record.directory} has another seed; remove that directory first")
     for part in parts:
+        if record.result_of(part) is None and not record.progress_of(part):
+            record.set_progress(part, saved.get("progress", {}).get(part.result_name, {}))
         if part.result_name in saved["results"]:
             both = [record.result_of(part), Result(**saved["results"][part.result_name])]
             record.add(part, max(filter(None, both), key=lambda one: (one.runs, not one.is_passed)))
@@ -234,13 +256,18 @@ class Runner:
                        slices.VARIABLE: part.slice}
         commit = git(ROOT, "describe", "--always", "--dirty", "--abbrev=8").decode().strip()
         source = record.current_source()
+        kept = record.progress_of(part)
+        if len(kept) == len(part.suites):
+            kept = {}  # The part has failed outside its suites.
+        record.set_progress(part, kept)
+        command = [*part.command, pattern_of([name for name in part.suites if name not in kept])]
         began = time.monotonic()
         with self.lock:
             if self.is_stopped:
                 return
             print(f"=== {part.name}", flush=True)
             # In its own session it gets Ctrl-C only through `stop`, and is not recorded as failed.
-            process = subprocess.Popen(part.command, env=environment, stdout=subprocess.PIPE,
+            process = subprocess.Popen(command, env=environment, stdout=subprocess.PIPE,
                                        stderr=subprocess.STDOUT, text=True, errors="replace",
                                        start_new_session=True)
             self.processes.append(process)
@@ -250,17 +277,28 @@ class Runner:
             for line in process.stdout:
                 print(f"{part.name}: {line}", end="", flush=True)
                 log.write(line)
+                self.note_progress(part, line, source)
         counts = re.fullmatch(r"(\d+) passed, (\d+) failed(?:, (\d+) skipped)?", line.strip())
         passed, failed, skipped = map(int, counts.groups("0")) if counts else (0, 0, 0)
         is_passed = process.returncode == 0 and passed > 0 and failed == skipped == 0
         failed = failed or int(not is_passed)
         earlier = record.result_of(part)
+        passed += sum(cases for cases, _ in kept.values())
+        sources = {source, record.current_source(), *(name for _, name in kept.values())}
         if not self.is_stopped:
             record.add(part, Result(
                 is_passed, passed, failed, skipped, round((time.monotonic() - began) / 60, 2),
                 runs=earlier.runs + 1 if earlier else 1,
                 failed_at_first=earlier.failed_at_first if earlier else failed,
-                source=source if source == record.current_source() else "edited", commit=commit))
+                source=source if len(sources) == 1 else "edited", commit=commit))
+            if is_passed:
+                record.set_progress(part, {})
+
+    def note_progress(self, part: Part, line: str, source: str) -> None:
+        suite = PASSED_SUITE.match(line)
+        if suite and suite[1] in part.suites and not self.is_stopped:
+            self.record.set_progress(
+                part, {**self.record.progress_of(part), suite[1]: (int(suite[2]), source)})
 
     def stop(self) -> None:
         with self.lock:
@@ -303,8 +341,10 @@ def table(parts: list[Part], record: Record) -> str:
 
 
 def resume(parts: list[Part], record: Record, again: bool = False) -> bool:
-    """Runs the parts that have not passed. False if interrupted: running parts are not recorded."""
+    """Runs the parts that have not passed. False if interrupted: running parts get no result."""
     due = [part for part in parts if again or not record.has_passed(part)]
+    for part in parts if again else []:
+        record.set_progress(part, {})
     lanes = {lane: [part for part in due if part.lane is lane] for lane in Lane}
     runner = Runner(record)
     with concurrent.futures.ThreadPoolExecutor(len(lanes)) as pool:

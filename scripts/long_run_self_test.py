@@ -12,7 +12,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from long_run import (RULES, Lane, Part, Record, Result, Rule, divide, git, list_suites, load,
-                      resume, save, source_name, table)
+                      pattern_of, resume, save, source_name, table)
 
 PASSES = "echo 2 passed, 0 failed"
 
@@ -21,7 +21,7 @@ def run(directory: Path, source: str = "commit", suites: str = "all", again: boo
         **scripts: str) -> str:
     """One invocation. Returns the names of the parts that it started, and then its table.
     A part that has the name of a lane runs in that lane."""
-    parts = [Part(name, ["sh", "-c", f"cd {directory}; {script}", suites],
+    parts = [Part(name, ["sh", "-c", f"cd {directory}; {script}"], suites.split(),
                   lane=Lane.__members__.get(name, Lane.TIMED))
              for name, script in scripts.items()]
     (directory / "source").write_text(source)
@@ -38,6 +38,17 @@ def resumes(directory: Path) -> bool:
     return (first.startswith("ran a b c.") and "| b | FAILED | 3 | 1 | 2 |" in first
             and first.endswith("2 of 3 parts have passed\n7 passed, 1 failed, 2 skipped")
             and second.startswith("ran b.") and "| b | passed in run 2 | 2 | 0 | 0 | 1 |" in second)
+
+
+def keeps_suites(directory: Path) -> bool:
+    fails = ("echo 'ok   x [hash=1] (5 cases, 0.1 s, 0.1 s CPU)'; "
+             "echo 'ok   y (2 cases, 1 skipped, 0.1 s, 0.1 s CPU)'; false")
+    passes = f'echo "$0" >>patterns; {PASSES}'
+    run(directory, suites="x y z", a=fails, b=fails)
+    resumed = run(directory, "another", suites="x y z", a=passes)
+    run(directory, suites="x y z", again=True, b=passes)
+    return ("| a | passed in run 2 on an earlier source | 7 | 0 |" in resumed
+            and (directory / "patterns").read_text().split() == ["^(y|z)$", "^(x|y|z)$"])
 
 
 def survives_a_change(directory: Path) -> bool:
@@ -110,13 +121,14 @@ def shares_seed(directory: Path) -> bool:
 
 
 def is_carried_over(directory: Path) -> bool:
-    parts = [Part(name, [name]) for name in "abc"]
+    parts = [Part(name, [], [name]) for name in "abc"]
     first = Record(directory / "first", lambda: "source", "7")
     for part in parts[:2]:
         first.add(part, Result(True, 2, 0, 0, 1.5, 1, 0, "earlier", "commit"))
+    first.set_progress(parts[2], {"c": (1, "earlier")})
     save(parts, first, directory / "saved")
     second = load(parts, directory / "second", lambda: "source", directory / "saved")
-    is_same = table(parts, second) == table(parts, first)
+    is_same = table(parts, second) == table(parts, first) and "c" in second.progress_of(parts[2])
     second.add(parts[0], Result(False, 1, 1, 0, 1.5, 2, 0, "source", "commit"))
     second = load(parts, directory / "second", lambda: "source", directory / "saved")
     save(parts, second, directory / "saved")
@@ -135,7 +147,7 @@ def refuses_foreign_results(directory: Path) -> bool:
 
 def is_sliced(_: Path) -> bool:
     parts = divide(["big", "a", "b"], [Rule("big", "big", 2, is_sliced=True), Rule("rest", "", 3)])
-    return [(part.name, part.command[-1], part.slice) for part in parts] == [
+    return [(part.name, pattern_of(part.suites), part.slice) for part in parts] == [
         ("big-1", "^(big)$", "1/2"), ("big-2", "^(big)$", "2/2"),
         ("rest-1", "^(a)$", "1/1"), ("rest-2", "^(b)$", "1/1")]
 
@@ -149,13 +161,15 @@ def keeps_other_parts(_: Path) -> bool:
 
 def covers(_: Path) -> bool:
     suites = list_suites()
-    patterns = [part.command[-1] for part in divide(suites, RULES) if part.slice.startswith("1/")]
+    patterns = [pattern_of(part.suites) for part in divide(suites, RULES)
+                if part.slice.startswith("1/")]
     return bool(suites) and all(sum(bool(re.search(pattern, suite)) for pattern in patterns) == 1
                                 for suite in suites)
 
 
 CASES: list[tuple[str, Callable[[Path], bool]]] = [
     ("a second run repeats only the failed part, and the table says so", resumes),
+    ("a failed part repeats only the suites that have not passed, until --again", keeps_suites),
     ("results of an earlier source are kept and named, until --again", survives_a_change),
     ("a part with other suites starts anew", starts_anew),
     ("a part that ran during an edit counts for neither source", notices_edits),
