@@ -7,7 +7,7 @@
 struct read_counts read_counts_of(const struct engine *table)
 {
     const struct table_stats stats = table_stats(table);
-    return (struct read_counts){.reads = stats.hits + stats.misses,
+    return (struct read_counts){.reads = stats.hits + stats.misses - stats.put_off,
                                 .misses = stats.capacity_misses};
 }
 

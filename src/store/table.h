@@ -50,6 +50,7 @@ struct table_stats {
     size_t memory;            /* Bytes. */
     uint64_t hits;            /* Reads that the table answered, ... */
     uint64_t misses;          /* ... and those that went below. */
+    uint64_t put_off;         /* Misses that got Q_EAGAIN, and are repeated after a fetch. */
     uint64_t capacity_misses; /* Misses that found a row while the memory was full. */
     uint64_t written;         /* Bytes of the keys and values of all writes. */
     uint64_t flushes;         /* Of layers. */

@@ -62,6 +62,7 @@ Q_NOINLINE static int get_from_below(struct table *table,
     table->stats.misses++;
     struct engine_value value;
     const int err = engine_get(table->below, key, &value);
+    table->stats.put_off += err == Q_EAGAIN;
     const bool may_cache = !table_is_vacant(table, key);
     if (err == Q_ENOTFOUND && may_cache) {
         (void)remember(table, hash, key, ROW_ABSENT, (struct bytes){0});

@@ -1,6 +1,8 @@
 /* server/recent_misses: the window from which the doctor judges the size of the cache. */
+#include "base/err.h"
 #include "harness/test.h"
 #include "server/recent_misses.h"
+#include "store/table.h"
 
 TEST(misses_count_for_five_minutes_and_are_forgotten_after_six)
 {
@@ -14,4 +16,31 @@ TEST(misses_count_for_five_minutes_and_are_forgotten_after_six)
     }
 }
 
-TEST_MAIN(CASE(misses_count_for_five_minutes_and_are_forgotten_after_six))
+static int get_later(struct engine *engine, struct bytes key, struct engine_value *out_value)
+{
+    (void)engine;
+    (void)key;
+    (void)out_value;
+    return Q_EAGAIN;
+}
+
+TEST(a_read_that_waits_for_a_fetch_counts_once)
+{
+    struct engine *below = memory_engine_new();
+    struct engine_ops ops = *below->ops;
+    ops.get = get_later;
+    below->ops = &ops;
+    struct engine *table = table_new(below, &(struct table_options){.memory_max = 1 << 20});
+    const struct bytes key = bytes_of_text("key");
+    struct engine_value value;
+    EXPECT(engine_get(table, key, &value) == Q_EAGAIN);
+    table_offer(table, (struct table_offer){table_below_version(table), key, key});
+    REQUIRE(engine_get(table, key, &value) == Q_OK);
+    engine_value_release(table, &value);
+    EXPECT(read_counts_of(table).reads == 1);
+    table->ops->close(table);
+    below->ops->close(below);
+}
+
+TEST_MAIN(CASE(a_read_that_waits_for_a_fetch_counts_once),
+          CASE(misses_count_for_five_minutes_and_are_forgotten_after_six))
