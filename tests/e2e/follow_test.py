@@ -278,6 +278,13 @@ def abandoned():
             wait_until(lambda left=left: findings() == left, LIMIT_S, "the hold has ended")
 
 
+def relayed_importer(source, on_request, *flags):
+    relayed = Importer(source.address, cluster, *flags)
+    relay = Relay(cluster.resp(1), on_request)
+    relayed.command[relayed.command.index("--url") + 1] = f"redis://{relay.address}"
+    return relayed
+
+
 @case("a flush of the copy is noticed although the reply to Q.HOLDEXPIRY is lost")
 def lost_hold_reply():
     def with_lost_reply():
@@ -291,10 +298,7 @@ def lost_hold_reply():
                     here(3).ok("Q.HOLDEXPIRY")
                     raise ConnectionResetError
 
-        relayed = Importer(source.address, cluster, "--all")
-        relay = Relay(cluster.resp(1), lose_reply)
-        relayed.command[relayed.command.index("--url") + 1] = f"redis://{relay.address}"
-        return relayed
+        return relayed_importer(source, lose_reply, "--all")
 
     with Redis() as source:
         pipeline(source.connection, [("SET", "k", 1), ("SELECT", 3), ("SET", "k", 1)])
@@ -309,6 +313,48 @@ def lost_hold_reply():
             following.says(" from offset ", 2)
             following.cut_over()
             expect_copy(source, 0, 3)
+
+
+@case("a cut-over that loses the cluster in its check for a flush says what to do")
+def outage_during_hold():
+    holds = []
+
+    def fail_from_hold(request):
+        if holds or b"Q.HOLDEXPIRY" in request:
+            holds.append(request)
+            raise ConnectionResetError
+
+    with Redis() as source:
+        source.connection.ok("SET", "k", 1)
+        with importer(source) as following:
+            following.catch_up(source)
+            contains(relayed_importer(source, fail_from_hold).run(
+                "--cut-over", "--pause-ms", 20000, "--timeout-ms", 3000, code=1), "Q.RESUMEEXPIRY")
+            here(0).ok("Q.RESUMEEXPIRY")
+            contains(following.run("--cut-over", "--pause-ms", 20000, code=1), "a new snapshot")
+            following.says(" from offset ", 2)
+            following.cut_over()
+
+
+@case("an outage of the keyspace before the check for a flush costs no new snapshot")
+def outage_before_hold():
+    failed = []
+
+    def fail_first(request):
+        if not failed and (b"DBSIZE" in request or b"Q.HOLDEXPIRY" in request):
+            failed.append(request)
+            raise ConnectionResetError
+
+    with Redis() as source:
+        source.connection.ok("SET", "k", 1)
+        with importer(source) as following:
+            following.catch_up(source)
+        with relayed_importer(source, fail_first) as following:
+            source.connection.ok("SET", "k", 2)
+            following.catch_up(source)
+            expect(failed, "the relay has failed a request")
+            contains(source.connection.ok("INFO", "stats").decode(), "sync_full:1\r")
+            following.cut_over()
 
 
 @case("functions come with the snapshot and the stream")

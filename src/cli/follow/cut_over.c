@@ -136,6 +136,24 @@ static int open_keyspaces(struct cut_over *cut_over)
     return result;
 }
 
+/* Records that the copy has failed its check, for the reason in target.error. If that fails, or
+ * another cut-over has been faster, the hold that the check has set must not stay. */
+static int reject_copy(struct observer *observer, struct cluster_session *reader)
+{
+    struct target *target = &observer->target;
+    char reason[TARGET_ERROR_SIZE];
+    memcpy(reason, target->error, sizeof reason);
+    int64_t shards = 0;
+    if (change_phase(observer, PHASE_LOADING) != Q_OK &&
+        target_ask_number(target, reader, "Q.RESUMEEXPIRY", &shards) != Q_OK) {
+        return target_fail(target, Q_ESTALE,
+                           "%s, and the cluster is unavailable. Send Q.RESUMEEXPIRY to that "
+                           "keyspace before the next cut-over, which then has the copy replaced",
+                           reason);
+    }
+    return target_fail(target, Q_ESTALE, "%s, so the importer has to load a new snapshot", reason);
+}
+
 /* Has the importer replace a copy that may have lost keys together with its hold on expiry. */
 static int check_holds(struct cut_over *cut_over)
 {
@@ -145,15 +163,7 @@ static int check_holds(struct cut_over *cut_over)
         struct cluster_session *reader = &cut_over->lanes.spaces[i].reader;
         result = target_hold_expiry(target, reader);
         if (result == Q_ESTALE) {
-            char reason[TARGET_ERROR_SIZE];
-            memcpy(reason, target->error, sizeof reason);
-            result = change_phase(cut_over->observer, PHASE_LOADING);
-            if (result != Q_OK && cut_over->observer->checkpoint.phase != PHASE_LOADING) {
-                int64_t shards = 0; /* Another cut-over has been faster. */
-                (void)target_ask_number(target, reader, "Q.RESUMEEXPIRY", &shards);
-            }
-            return target_fail(target, Q_ESTALE, "%s, so the importer has to load a new snapshot",
-                               reason);
+            return reject_copy(cut_over->observer, reader);
         }
     }
     return result;

@@ -87,9 +87,15 @@ int target_ask_number(struct target *target,
 
 int target_hold_expiry(struct target *target, struct cluster_session *reader)
 {
+    /* A read of all shards waits out an outage, which would leave the write's outcome unknown. */
+    int64_t keys = 0;
+    int result = target_ask_number(target, reader, "DBSIZE", &keys);
+    if (result != Q_OK) {
+        return result;
+    }
     const uint64_t doubt_count = reader->doubt_count;
     int64_t shards = 0;
-    const int result = target_ask_number(target, reader, "Q.HOLDEXPIRY", &shards);
+    result = target_ask_number(target, reader, "Q.HOLDEXPIRY", &shards);
     if (shards > 0) {
         return target_fail(target, Q_ESTALE, "keyspace %s was flushed or resharded", reader->label);
     }
