@@ -125,7 +125,7 @@ class Result:
     passed: int
     failed: int
     skipped: int
-    minutes: float
+    minutes: float  # Of the longest recorded attempt, if suites were left out.
     runs: int
     failed_at_first: int  # The cases that failed in the part's first run.
     source: str  # From `source_name`, or "edited" if the part's suites ran on several sources.
@@ -230,11 +230,12 @@ def load(parts: list[Part], records: Path, current_source: Callable[[], str], pa
     if saved["seed"] != record.seed:
         raise ValueError(f"{record.directory} has another seed; remove that directory first")
     for part in parts:
-        if record.result_of(part) is None and not record.progress_of(part):
-            record.set_progress(part, saved.get("progress", {}).get(part.result_name, {}))
+        own = record.result_of(part)
         if part.result_name in saved["results"]:
-            both = [record.result_of(part), Result(**saved["results"][part.result_name])]
+            both = [own, Result(**saved["results"][part.result_name])]
             record.add(part, max(filter(None, both), key=lambda one: (one.runs, not one.is_passed)))
+        if record.result_of(part) != own or not (own or record.progress_of(part)):
+            record.set_progress(part, saved.get("progress", {}).get(part.result_name, {}))
     return record
 
 
@@ -271,23 +272,25 @@ class Runner:
                                        stderr=subprocess.STDOUT, text=True, errors="replace",
                                        start_new_session=True)
             self.processes.append(process)
-        line = ""
+        line, failures = "", 0
         with process, (record.directory / f"{part.name}.log").open("a", 1) as log:
             assert process.stdout is not None
             for line in process.stdout:
                 print(f"{part.name}: {line}", end="", flush=True)
                 log.write(line)
                 self.note_progress(part, line, source)
+                failures += line.startswith("     failed: ") and not self.is_stopped
         counts = re.fullmatch(r"(\d+) passed, (\d+) failed(?:, (\d+) skipped)?", line.strip())
         passed, failed, skipped = map(int, counts.groups("0")) if counts else (0, 0, 0)
         is_passed = process.returncode == 0 and passed > 0 and failed == skipped == 0
-        failed = failed or int(not is_passed)
+        failed = failures if self.is_stopped else failed or int(not is_passed)
         earlier = record.result_of(part)
         passed += sum(cases for cases, _ in kept.values())
         sources = {source, record.current_source(), *(name for _, name in kept.values())}
-        if not self.is_stopped:
+        minutes = max((time.monotonic() - began) / 60, earlier.minutes if earlier and kept else 0)
+        if not self.is_stopped or failures > 0:
             record.add(part, Result(
-                is_passed, passed, failed, skipped, round((time.monotonic() - began) / 60, 2),
+                is_passed, passed, failed, skipped, round(minutes, 2),
                 runs=earlier.runs + 1 if earlier else 1,
                 failed_at_first=earlier.failed_at_first if earlier else failed,
                 source=source if len(sources) == 1 else "edited", commit=commit))
@@ -341,7 +344,7 @@ def table(parts: list[Part], record: Record) -> str:
 
 
 def resume(parts: list[Part], record: Record, again: bool = False) -> bool:
-    """Runs the parts that have not passed. False if interrupted: running parts get no result."""
+    """Runs the parts that have not passed. False if interrupted: only failures are then recorded."""
     due = [part for part in parts if again or not record.has_passed(part)]
     for part in parts if again else []:
         record.set_progress(part, {})

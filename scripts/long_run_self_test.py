@@ -102,6 +102,12 @@ def is_interrupted(directory: Path) -> bool:
             and run(directory, a=PASSES, b=PASSES, c=PASSES).startswith("ran b c."))
 
 
+def keeps_early_failure(directory: Path) -> bool:
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    run(directory, a="echo '     failed: x'; seq 50000; kill $PPID; exec sleep 600")
+    return "| a | passed in run 2 | 2 | 0 | 0 | 1 |" in run(directory, a=PASSES)
+
+
 def keeps_seed(directory: Path) -> bool:
     for name in "ab":
         run(directory, source=name, again=True, a=f"echo $QUORATE_TEST_SEED >>seeds; {PASSES}")
@@ -132,8 +138,10 @@ def is_carried_over(directory: Path) -> bool:
     second.add(parts[0], Result(False, 1, 1, 0, 1.5, 2, 0, "source", "commit"))
     second = load(parts, directory / "second", lambda: "source", directory / "saved")
     save(parts, second, directory / "saved")
+    first.set_progress(parts[0], {"a": (1, "earlier")})
     first = load(parts, directory / "first", lambda: "later", directory / "saved")
-    return is_same and list(map(first.has_passed, parts)) == [False, True, False]
+    return (is_same and list(map(first.has_passed, parts)) == [False, True, False]
+            and not first.progress_of(parts[0]))
 
 
 def refuses_foreign_results(directory: Path) -> bool:
@@ -177,6 +185,7 @@ CASES: list[tuple[str, Callable[[Path], bool]]] = [
     ("lanes run side by side, after the first", has_lanes),
     ("a part passes only with exit code 0, a passed case, and none failed or skipped", doubts),
     ("an interrupted run keeps its results, and resumes at that part", is_interrupted),
+    ("a failure before an interruption is counted", keeps_early_failure),
     ("a resumed run keeps its seed", keeps_seed),
     ("runs that start together agree on the seed", shares_seed),
     ("the caller's variables do not shorten a part", keeps_full_length),
