@@ -42,7 +42,8 @@ def disturb(dev, load):
         if kills < KILLS_MAX and random.random() < 0.1:
             kill_pid(pid)
             kills += 1
-            time.sleep(2)  # Until it is back.
+            wait_until(lambda: dev.pid_of(node) != pid and dev.is_ready(node), 60,
+                       f"node {node} is back")
             continue
         kill_pid(pid, signal.SIGSTOP)
         time.sleep(random.uniform(0.01, 0.3))
