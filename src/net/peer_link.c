@@ -164,6 +164,15 @@ static size_t carrier_queue_size(const struct peer_link *link)
     return link->carrier != NULL ? buf_size(&link->carrier->out) : 0;
 }
 
+static void log_loss(const struct peer_link *link, const char *reason)
+{
+    if (!link->is_closing && link->short_lives == 0 && !link->is_control) {
+        log_event(LOG_WARN, "peer_lost", "peer=%u address=\"%s:%u\" reason=\"%s\"",
+                  link->options.peer, link->options.address.host, link->options.address.port,
+                  reason);
+    }
+}
+
 /* The connection is over. */
 static void break_off(struct peer_link *link, const char *reason)
 {
@@ -173,11 +182,7 @@ static void break_off(struct peer_link *link, const char *reason)
     if (link->state != LINK_CONNECTED) {
         return;
     }
-    if (!link->is_closing && link->short_lives == 0 && !link->is_control) {
-        log_event(LOG_WARN, "peer_lost", "peer=%u address=\"%s:%u\" reason=\"%s\"",
-                  link->options.peer, link->options.address.host, link->options.address.port,
-                  reason);
-    }
+    log_loss(link, reason);
     note_life(link);
     link->state = LINK_BREAKING;
     duplex_reset(&link->duplex);
@@ -689,6 +694,9 @@ static void lose_carrier(struct peer_link *link, bool closes)
     }
     Q_CHECK(!link->in_message);
     link->stats.timeouts += has_timed_out;
+    log_loss(link, "the peer's own connection has ended");
+    /* No frame in the queue is partly sent: frames are returned only after all were acknowledged.
+     */
     buf_clear(&link->queue);
     link->options.changed(link->options.context, link->options.peer, false);
     if (link->state == LINK_CONNECTED) {

@@ -60,10 +60,9 @@ bool leader_is_misplaced(const struct control *control, const struct cluster_sha
 static bool can_lead(const struct control *control, const struct replica *replica, node_id id)
 {
     const struct raft *raft = &replica->raft;
-    const struct raft_progress *progress = raft_progress_of(raft, id);
     const struct cluster_node *member = cluster_map_node(control->ctx->view.map, id);
     return member != NULL && member->state == CLUSTER_NODE_NORMAL && !member->evicts_leaders &&
-           progress != NULL && raft_configuration_keeps_voter(&raft->configuration, id) &&
+           raft_configuration_keeps_voter(&raft->configuration, id) &&
            node_disk_level(control->groups, id) == DISK_OK && follower_is_ready(replica, id) &&
            !replica_health_may_be_applying(control, replica->group, id) &&
            links_silent_ms(control->links, id) < control->ctx->options.election_min_ms;
