@@ -344,7 +344,7 @@ def table(parts: list[Part], record: Record) -> str:
 
 
 def resume(parts: list[Part], record: Record, again: bool = False) -> bool:
-    """Runs the parts that have not passed. False if interrupted: only failures are then recorded."""
+    """Runs the parts that have not passed. False if interrupted, which records only failures."""
     due = [part for part in parts if again or not record.has_passed(part)]
     for part in parts if again else []:
         record.set_progress(part, {})
