@@ -69,6 +69,7 @@ struct followed {
     uint64_t pass_ping;   /* The last PING before the pass under way, ... */
     uint64_t served_ping; /* ... and the last one whose invalidations are sent. */
     uint64_t confirmed_at_ms;
+    uint64_t flushed_at_ms; /* While it is lost: the last flush of all BCAST clients. */
     uint64_t retry_at_ms;
     struct list writes;       /* Held replies, the oldest first. */
     struct token writes_past; /* What they have written. */

@@ -159,7 +159,7 @@ void registration_end_read(struct registration *registration, uint64_t version, 
                              (registration->changed != 0 && registration->changed != version);
     /* With BCAST a key is registered only while it is read: a broadcast may overtake the reply. */
     const bool is_broadcast = registration->tracker->is_broadcast;
-    if (version != 0 && (is_outdated || (!is_cacheable && !is_broadcast))) {
+    if (version != 0 && (is_outdated || !is_cacheable)) {
         invalidate_registered(registration, NULL);
     } else if (version != 0 && !is_broadcast) {
         registration->cached = merge_versions(registration->cached, version);

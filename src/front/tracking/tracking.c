@@ -140,8 +140,10 @@ void tracking_submit(struct slot *slot, const struct call *call)
     request->slot = slot;
     list_init(&request->link);
     request->writes = writes;
-    request->is_cacheable = followed != NULL && !followed->is_lost &&
-                            (is_exec || slot->level == CLUSTER_LEVEL_LINEARIZABLE);
+    const bool is_level_enough =
+        is_exec || slot->level == CLUSTER_LEVEL_LINEARIZABLE ||
+        (tracker->is_broadcast && call->keyspace->engine != CLUSTER_ENGINE_RAFT);
+    request->is_cacheable = followed != NULL && !followed->is_lost && is_level_enough;
     request->count = count;
     struct reader r = reader_of(buf_bytes(&tracker->read_keys.keys));
     for (size_t i = 0; i < count; i++) {

@@ -198,10 +198,29 @@ static void note_started(struct followed *followed)
     followed->is_started = true;
 }
 
-static void lose(struct tracking *tracking, struct followed *followed)
+/* A BCAST client may refill its cache through other connections, whose reads are not tracked. */
+static void flush_broadcasters_again(struct tracking *tracking,
+                                     struct followed *followed,
+                                     uint64_t now_ms)
 {
-    if (!followed->is_lost) {
+    const bool is_due = now_ms >= followed->flushed_at_ms + TRACKING_SILENCE_MS;
+    followed->flushed_at_ms = is_due ? now_ms : followed->flushed_at_ms;
+    const struct list *end = &tracking->broadcasters;
+    for (struct list *at = end->next; at != end; at = at->next) {
+        struct tracker *tracker = LIST_ITEM(at, struct tracker, link);
+        if (is_due || tracker->ping > followed->served_ping) {
+            tracker_flush(tracker, NULL);
+        }
+    }
+}
+
+static void lose(struct tracking *tracking, struct followed *followed, uint64_t now_ms)
+{
+    if (followed->is_lost) {
+        flush_broadcasters_again(tracking, followed, now_ms);
+    } else {
         followed->is_lost = true;
+        followed->flushed_at_ms = now_ms;
         flush_all(tracking, false);
     }
     release_writes(followed, UINT64_MAX);
@@ -308,7 +327,7 @@ static void drive(struct tracking *tracking, struct followed *followed, uint64_t
     }
     if (now_ms >= followed->confirmed_at_ms + TRACKING_SILENCE_MS ||
         failover_is_isolated(tracking->front)) {
-        lose(tracking, followed);
+        lose(tracking, followed, now_ms);
     }
 }
 
@@ -387,7 +406,8 @@ void followed_turn(struct tracking *tracking, uint64_t now_ms)
         if (node_keyspace(ctx, followed_at(at)->feed.keyspace) != NULL) {
             drive(tracking, followed_at(at), now_ms);
         } else {
-            lose(tracking, followed_at(at));
+            followed_at(at)->is_lost = false; /* No recovery will flush the caches. */
+            lose(tracking, followed_at(at), now_ms);
             unfollow(followed_at(at));
         }
     }

@@ -1,9 +1,11 @@
 /* The order of replies and invalidations, for a client of a follower. */
 #include "front/session.h"
+#include "front/tracking/tracking.h"
 #include "front/turn.h"
 #include "unit/node/router/caller.h"
 
 #define INVALIDATION ">2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\nk\r\n"
+#define FLUSH        ">2\r\n$10\r\ninvalidate\r\n_\r\n"
 #define OLD_VALUE    "$3\r\nold\r\n"
 
 static struct world world;
@@ -128,7 +130,44 @@ TEST(a_ping_is_answered_after_the_invalidation_of_an_acknowledged_write)
     EXPECT(ends_with_output(INVALIDATION "+PONG\r\n"));
 }
 
-TEST_MAIN(CASE(a_ping_is_answered_after_the_invalidation_of_an_acknowledged_write),
+/* Cuts off the node of a BCAST client until the cache is flushed. Returns the leader. */
+static node_id lose_feed(void)
+{
+    const node_id leader = open_client("CLIENT TRACKING ON BCAST\r\n");
+    isolate(&world, node_beside(&world, leader, true), true);
+    for (int ms = 0; !has_output(OLD_VALUE FLUSH); ms++) {
+        REQUIRE(ms < 2 * TRACKING_SILENCE_MS);
+        run_for(1);
+    }
+    buf_clear(session_output(client));
+    return leader;
+}
+
+TEST(a_ping_flushes_a_broadcast_cache_while_the_feed_is_lost)
+{
+    REQUIRE(node_says(&world, lose_feed(), "SET k new", "OK"));
+    send_text("PING\r\n");
+    EXPECT(ends_with_output(FLUSH "+PONG\r\n"));
+}
+
+TEST(a_broadcast_cache_is_flushed_again_while_the_feed_stays_lost)
+{
+    (void)lose_feed();
+    run_for(TRACKING_SILENCE_MS);
+    EXPECT(ends_with_output(FLUSH));
+}
+
+TEST(a_local_read_of_a_broadcast_client_is_invalidated_with_its_reply)
+{
+    (void)open_client("CLIENT TRACKING ON BCAST\r\n");
+    send_text("CLIENT LEVEL local\r\nGET k\r\n");
+    EXPECT(ends_with_output("+OK\r\n" OLD_VALUE INVALIDATION));
+}
+
+TEST_MAIN(CASE(a_ping_flushes_a_broadcast_cache_while_the_feed_is_lost),
+          CASE(a_broadcast_cache_is_flushed_again_while_the_feed_stays_lost),
+          CASE(a_local_read_of_a_broadcast_client_is_invalidated_with_its_reply),
+          CASE(a_ping_is_answered_after_the_invalidation_of_an_acknowledged_write),
           CASE(a_reply_that_its_invalidation_overtook_is_invalidated_again),
           CASE(a_reply_that_a_broadcast_overtook_is_invalidated_again),
           CASE(no_invalidation_overtakes_the_hello_that_allows_pushes),
