@@ -27,10 +27,12 @@ struct peer_path {
     uint64_t answered_at_ms; /* The last answer on any path; 0 = none. */
     node_id via;             /* The node that relays them; NODE_NONE = they go directly. */
     node_id waits_via;       /* The path of the peer's last PEER_WAIT, which the answers take. */
-    uint32_t next_relay;     /* Place among the peers of the next node to be tried. */
-    bool is_wanted;          /* The next forward_check_tick probes the path. */
-    uint64_t asked_at_ms;    /* First probe since the last answer; 0 = none is unanswered. */
-    uint64_t works_until_ms; /* The last answer counts until then. */
+    node_id waits_relay;     /* The last relay of a PEER_WAIT, ... */
+    uint64_t waits_relay_until_ms; /* ... which may carry replies to attempts until then. */
+    uint32_t next_relay;           /* Place among the peers of the next node to be tried. */
+    bool is_wanted;                /* The next forward_check_tick probes the path. */
+    uint64_t asked_at_ms;          /* First probe since the last answer; 0 = none is unanswered. */
+    uint64_t works_until_ms;       /* The last answer counts until then. */
 };
 
 struct router_peer {

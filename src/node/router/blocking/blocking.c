@@ -52,6 +52,26 @@ void waits_tick_within(struct router *router, uint64_t delay_ms)
 
 /* ---- messages ---- */
 
+bool waits_may_be_relayed(const struct router *router, node_id origin)
+{
+    const struct peer *peer = links_peer(router->links, origin);
+    return peer != NULL && router->ctx->now_ms < peer->router->path.waits_relay_until_ms;
+}
+
+static void send_on_path(struct router *router,
+                         node_id to,
+                         node_id via,
+                         const struct wait_message *message)
+{
+    const enum peer_message_type type =
+        wait_message_is_for_leader(message) ? PEER_WAIT : PEER_WAIT_REPLY;
+    struct buf *out = relay_send_begin(router->links, to, via, type);
+    if (out != NULL) {
+        wait_message_write(out, message);
+        relay_send_end(router->links, to, via);
+    }
+}
+
 void waits_send(struct router *router, node_id to, const struct wait_message *message)
 {
     if (to == router->ctx->self) {
@@ -78,11 +98,13 @@ void waits_send(struct router *router, node_id to, const struct wait_message *me
     if (is_for_leader && via != NODE_NONE) {
         forward_check_path(router, peer);
     }
-    struct buf *out =
-        relay_send_begin(router->links, to, via, is_for_leader ? PEER_WAIT : PEER_WAIT_REPLY);
-    if (out != NULL) {
-        wait_message_write(out, message);
-        relay_send_end(router->links, to, via);
+    send_on_path(router, to, via, message);
+    /* Missed entries must precede the reply to an attempt, which may take the other path. */
+    if (message->kind == WAIT_MISSED && waits_may_be_relayed(router, to)) {
+        struct wait_message copy = *message;
+        copy.epoch = 0;
+        send_on_path(router, to, via == NODE_NONE ? peer->router->path.waits_relay : NODE_NONE,
+                     &copy);
     }
 }
 
@@ -101,7 +123,14 @@ void blocking_receive(struct router *router,
                       struct reader *r)
 {
     if (header->type == PEER_WAIT) {
-        links_peer(router->links, from)->router->path.waits_via = header->via;
+        struct peer_path *path = &links_peer(router->links, from)->router->path;
+        path->waits_via = header->via;
+        if (header->via != NODE_NONE) {
+            path->waits_relay = header->via;
+            path->waits_relay_until_ms = router->ctx->now_ms +
+                                         router->ctx->options.request_timeout_ms +
+                                         waits_silence_ms(router->ctx);
+        }
     }
     /* Epochs begin anew in each process. */
     if (header->to_incarnation == router->ctx->identity.incarnation) {

@@ -4,6 +4,7 @@
 #include "node/context/context.h"
 #include "node/links/peers.h"
 #include "node/raft/groups.h"
+#include "node/router/blocking/stream_history.h"
 #include "node/router/blocking/wait_queues.h"
 #include "node/router/private.h"
 
@@ -84,6 +85,10 @@ static void take(struct wait_session *session, const struct wait_message *messag
 {
     session->received_count++;
     session->heard_ms = session->router->ctx->now_ms;
+    /* A return to the direct path may reorder messages, and so end the session. */
+    if (waits_may_be_relayed(session->router, session->origin)) {
+        stream_history_record(session->router, session->group);
+    }
     if (message->kind == WAIT_REGISTER) {
         queues_register(session, message);
     } else if (message->kind == WAIT_TRYING) {
@@ -92,6 +97,15 @@ static void take(struct wait_session *session, const struct wait_message *messag
         queues_leave(session, message->waiter);
     } else {
         session_tell(session, (struct wait_message){.kind = WAIT_PONG});
+    }
+}
+
+/* Captures what the last entry has added for stream readers, without waiting for the next one. */
+static void capture_applied(struct router *router, struct replica *replica)
+{
+    if (can_serve(replica) && replica->machine.meter.long_entry == NULL) {
+        const struct raft_entry next = {.hlc = replica->machine.meta.shard_time};
+        queues_capture(router, replica, replica->machine.meta.applied_index + 1, &next);
     }
 }
 
@@ -105,12 +119,14 @@ void sessions_receive(struct router *router, node_id from, const struct wait_mes
     }
     const bool is_next = session != NULL && message->epoch == session->epoch &&
                          message->number == session->received_count;
-    const bool is_served = can_serve(groups_replica(router->groups, message->group));
+    struct replica *replica = groups_replica(router->groups, message->group);
+    const bool is_served = can_serve(replica);
     if (is_next && is_served) {
         take(session, message);
         return;
     }
     if (session != NULL) {
+        capture_applied(router, replica);
         drop_session(session);
     }
     if (message->number == 0 && is_served) {

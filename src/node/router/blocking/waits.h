@@ -91,6 +91,8 @@ struct wait_channel {
 
 /* blocking.c */
 struct waits *waits_of(struct router *router);
+/* Whether that node has lately reached this leader through a relay. */
+bool waits_may_be_relayed(const struct router *router, node_id origin);
 /* A message that cannot be sent is a gap for its receiver. */
 void waits_send(struct router *router, node_id to, const struct wait_message *message);
 /* Channels and sessions are looked at within `delay_ms`. */

@@ -1,9 +1,11 @@
 /* Blocking commands on several nodes: who gets an element, and when. */
 #include "base/os/heap.h"
 #include "harness/root_world.h"
+#include "node/links/peers.h"
 #include "node/router/blocking/stream_history.h"
 #include "node/router/blocking/unblock.h"
 #include "node/router/blocking/waits.h"
+#include "node/router/state.h"
 #include "unit/node/router/caller.h"
 
 #define CALLERS 6
@@ -241,6 +243,105 @@ TEST(a_reader_gets_the_first_entry_although_later_ones_have_replaced_it)
     }
 }
 
+/* A reader that has registered through a relay. */
+struct relayed_reader {
+    node_id leader;
+    node_id origin;
+    struct peer_path *path;
+    const struct answer *answer;
+};
+
+static struct relayed_reader block_through_relay(void)
+{
+    struct relayed_reader reader = {.leader = open_one_shard(&world, 3)};
+    reader.origin = reader.leader % 3 + 1;
+    reader.path = &links_peer(world.places[reader.origin].node->links, reader.leader)->router->path;
+    reader.path->via = reader.origin % 3 + 1;
+    reader.answer = block(reader.origin, "XREAD BLOCK 0 STREAMS s 0");
+    return reader;
+}
+
+/* By message type. */
+static uint8_t delays_ms[UINT8_MAX + 1];
+
+static enum world_verdict delay_by_type(struct world *same, const struct world_message *message)
+{
+    const uint8_t delay_ms = delays_ms[world_message_type(message)];
+    if (delay_ms == 0) {
+        return WORLD_PASS;
+    }
+    world_post(same, message, same->now_ms + delay_ms);
+    return WORLD_DROP;
+}
+
+static void delay(enum peer_message_type type, uint8_t delay_ms)
+{
+    delays_ms[type] = delay_ms;
+    world.judge = delay_by_type;
+}
+
+static void add_first_entry(const struct relayed_reader *reader)
+{
+    REQUIRE(node_says(&world, reader->leader, "XADD s 1 f v", "1-0"));
+}
+
+static bool gets_first_entry_after_trim(const struct relayed_reader *reader)
+{
+    REQUIRE(node_says(&world, reader->leader, "XADD s MAXLEN 1 2 f w", "2-0"));
+    const bool has_entry = says(reader->answer, "s 1-0 f v");
+    memset(delays_ms, 0, sizeof delays_ms);
+    close_all();
+    return has_entry;
+}
+
+TEST(a_direct_reply_does_not_overtake_a_relayed_entry)
+{
+    const struct relayed_reader reader = block_through_relay();
+    reader.path->via = NODE_NONE;
+    delay(PEER_RELAY, 20);
+    add_first_entry(&reader);
+    world_run_for(&world, 20);
+    EXPECT(gets_first_entry_after_trim(&reader));
+}
+
+TEST(a_relayed_reply_does_not_overtake_a_direct_entry)
+{
+    const struct relayed_reader reader = block_through_relay();
+    delay(PEER_RELAY, 20);
+    add_first_entry(&reader);
+    world_run_for(&world, 45);
+    reader.path->via = NODE_NONE;
+    delay(PEER_WAIT_REPLY, 200);
+    (void)block(reader.origin, "BLPOP q 0");
+    EXPECT(gets_first_entry_after_trim(&reader));
+}
+
+TEST(a_reader_gets_a_trimmed_entry_although_a_change_of_path_ends_its_session)
+{
+    const struct relayed_reader reader = block_through_relay();
+    delay(PEER_RELAY, 50);
+    add_first_entry(&reader);
+    (void)block(reader.origin, "BLPOP q 0");
+    reader.path->via = NODE_NONE;
+    delay(PEER_WAIT_REPLY, 30);
+    (void)block(reader.origin, "BLPOP q 0");
+    EXPECT(gets_first_entry_after_trim(&reader));
+}
+
+TEST(a_reader_gets_a_trimmed_entry_that_was_uncommitted_when_its_session_ended)
+{
+    const struct relayed_reader reader = block_through_relay();
+    delay(PEER_RELAY, 50);
+    world.places[reader.leader].disk_holds = true;
+    (void)block(reader.leader, "XADD s 1 f v");
+    (void)block(reader.origin, "BLPOP q 0");
+    reader.path->via = NODE_NONE;
+    delay(PEER_WAIT_REPLY, 50);
+    (void)block(reader.origin, "BLPOP q 0");
+    world.places[reader.leader].disk_holds = false;
+    EXPECT(gets_first_entry_after_trim(&reader));
+}
+
 static void sync_nothing(void *unused)
 {
     (void)unused;
@@ -439,7 +540,11 @@ TEST(a_message_that_is_read_is_written_back_as_the_same_bytes)
     EXPECT(accepted > 100);
 }
 
-TEST_MAIN(CASE(waiters_on_any_node_are_served_in_order_of_arrival),
+TEST_MAIN(CASE(a_direct_reply_does_not_overtake_a_relayed_entry),
+          CASE(a_relayed_reply_does_not_overtake_a_direct_entry),
+          CASE(a_reader_gets_a_trimmed_entry_although_a_change_of_path_ends_its_session),
+          CASE(a_reader_gets_a_trimmed_entry_that_was_uncommitted_when_its_session_ended),
+          CASE(waiters_on_any_node_are_served_in_order_of_arrival),
           CASE(ten_thousand_idle_waiters_write_nothing_and_share_one_ping),
           CASE(waiters_keep_their_order_through_an_election),
           CASE(a_waiter_that_is_gone_takes_nothing),
