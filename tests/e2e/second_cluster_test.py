@@ -37,7 +37,7 @@ class Grown(Serve):
         self.start(3)
         self.wait_ready([1, 2, 3])
         equal(tool(self, 1, "keyspace", "alter", "default", "--rf", "3")[0], 0)
-        wait_settled(self)
+        wait_settled(self, [1, 2, 3])
 
     def expect_return(self, value):
         """Node 1 has been started empty. Taking its old place takes six seconds."""
