@@ -56,6 +56,11 @@ class Orchestrated:
     def recover(self, node, *flags):
         """Returns the messages of the plan."""
         code, out, notes = self.plan(node, *flags)
+        if "about to install a snapshot" in notes:  # A replica was moving to it when it stopped.
+            self.start(node)
+            self.wait_log(node, "event=serving")
+            self.processes[node].stop()
+            code, out, notes = self.plan(node, *flags)
         equal(code, 0, notes)
         path = self.directory / "plan.json"
         path.write_text(out)
