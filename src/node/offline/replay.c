@@ -173,6 +173,9 @@ static int apply_first(struct replay *replay, struct replay_shard *shard)
         entry.kind == RAFT_ENTRY_COMMAND && request_peek_op(entry.payload) != OP_CHECKSUM;
     err = apply(replay, shard, &entry);
     err = err == Q_OK ? pass_stops(replay, shard, &entry) : err;
+    /* The next write may start a flush, which copies each large row several times. */
+    buf_recycle(&replay->entry_room, BATCH_SIZE_MAX);
+    buf_recycle(&shard->machine.value, BATCH_SIZE_MAX);
     return err == Q_OK ? replay_queue_trim(&shard->queue) : err;
 }
 

@@ -8,13 +8,14 @@
 #define HEAD_SIZE   17 /* Term, stamp and kind. */
 /* An engine copies each row several times, so an entry is spilled in parts. The last is smaller. */
 #define PART_SIZE ((size_t)64 * 1024)
+#define PART_BITS 16
 
 static struct bytes key_of(const struct replay_queue *queue,
                            raft_index index,
                            uint64_t part,
                            uint8_t room[STORAGE_KEY_PAGE_SIZE])
 {
-    return storage_key_page(room, SPILL_GROUP, queue->group | part << 32, index);
+    return storage_key_page(room, SPILL_GROUP, queue->group, index << PART_BITS | part);
 }
 
 static struct bytes first_in_memory(const struct replay_queue *queue)
@@ -47,25 +48,51 @@ static int spill_entry(const struct replay_queue *queue)
     return err;
 }
 
-/* Appends a spilled entry to `out`, or deletes it if that is NULL. */
-static int read_or_delete(const struct replay_queue *queue, raft_index index, struct buf *out)
+/* Counts the parts of a spilled entry, and appends them to `out` unless that is NULL. Those after
+ * the first are read with an iterator, because lookups would fill the engine's caches with them. */
+static int read_spilled(const struct replay_queue *queue,
+                        raft_index index,
+                        struct buf *out,
+                        size_t *out_count)
 {
-    int err = Q_OK;
-    for (size_t part = 0, size = PART_SIZE; err == Q_OK && size == PART_SIZE; part++) {
+    uint8_t rooms[2][STORAGE_KEY_PAGE_SIZE];
+    struct engine_value first;
+    int err = engine_get(queue->engine, key_of(queue, index, 0, rooms[0]), &first);
+    if (err != Q_OK) {
+        return err;
+    }
+    const bool has_more = first.bytes.size == PART_SIZE;
+    if (out != NULL) {
+        buf_append(out, first.bytes);
+    }
+    engine_value_release(queue->engine, &first);
+    *out_count = 1;
+    if (!has_more) {
+        return Q_OK;
+    }
+    const struct engine_ops *ops = queue->engine->ops;
+    struct engine_iterator *parts =
+        ops->iterator_new(queue->engine, NULL, key_of(queue, index, 1, rooms[0]),
+                          key_of(queue, index + 1, 0, rooms[1]));
+    for (; ops->iterator_next(parts); ++*out_count) {
+        if (out != NULL) {
+            buf_append(out, ops->iterator_value(parts));
+        }
+    }
+    err = ops->iterator_error(parts);
+    ops->iterator_free(parts);
+    return err;
+}
+
+static int delete_spilled(const struct replay_queue *queue, raft_index index)
+{
+    size_t count = 0;
+    int err = read_spilled(queue, index, NULL, &count);
+    for (size_t part = 0; err == Q_OK && part < count; part++) {
         uint8_t room[STORAGE_KEY_PAGE_SIZE];
         const struct engine_operation removal = {.kind = ENGINE_DELETE,
                                                  .key = key_of(queue, index, part, room)};
-        struct engine_value value;
-        err = engine_get(queue->engine, removal.key, &value);
-        if (err != Q_OK) {
-            return err;
-        }
-        size = value.bytes.size;
-        if (out != NULL) {
-            buf_append(out, value.bytes);
-        }
-        engine_value_release(queue->engine, &value);
-        err = out == NULL ? queue->engine->ops->write(queue->engine, &removal, 1) : Q_OK;
+        err = queue->engine->ops->write(queue->engine, &removal, 1);
     }
     return err;
 }
@@ -98,7 +125,8 @@ int replay_queue_peek(const struct replay_queue *queue,
     Q_CHECK(!replay_queue_is_empty(queue));
     const bool is_spilled = queue->first < queue->first_in_memory;
     buf_recycle(room, 2 * PART_SIZE);
-    const int err = is_spilled ? read_or_delete(queue, queue->first, room) : Q_OK;
+    size_t part_count = 0;
+    const int err = is_spilled ? read_spilled(queue, queue->first, room, &part_count) : Q_OK;
     if (err != Q_OK) {
         return err;
     }
@@ -117,7 +145,7 @@ int replay_queue_trim(struct replay_queue *queue)
         trim_memory(queue);
         return Q_OK;
     }
-    return read_or_delete(queue, index, NULL);
+    return delete_spilled(queue, index);
 }
 
 int replay_queue_spill(struct replay_queue *queue)
