@@ -16,6 +16,7 @@ from storage_work import DAY_MS, GROWTH_MAX, LIMIT_S, SIZE, counted_node, steps_
 ROWS_PER_CALL = 100
 SMALL = 50  # Elements of a small collection.
 TEXT = "v" * 20
+APPENDED_SIZE = 15 * 10**6  # At ten times the size. APPEND makes no string above 16 MiB.
 # A lookup in a tree is logarithmic. A large collection has another level at ten times the size, so
 # two steps become three: 15 times the work. Each call on one may take this many steps for its
 # descents. Walking the smallest tree instead would take 47.
@@ -128,7 +129,8 @@ def count_strings(node, size, counter, lines):
     node.send(("DEL", *batch) for batch in batches(numbers[5:]))
     wait_until(lambda: node.metrics().get("tombstones", 0) == 0, LIMIT_S, "deletions are stable")
     counter.often("deleted", lines, numbers[:5])
-    counter.often("deleted", "SCAN 0; RANDOMKEY", numbers)
+    # These scans pass all keys that are left, and further short runs may follow each of them.
+    counter.often("deleted", "SCAN 0; RANDOMKEY", numbers, 2 * GAP_ROWS * node.client.ok("DBSIZE"))
 
 
 @shape("strings")
@@ -207,9 +209,11 @@ def bitmap(node, size, counter):
     bits = range(0, size * 8000, 8000)
     node.send(("SETBIT", "b", bit, 1) for bit in bits[::10])
     counter.often("new", "GETBIT b {n}; SETBIT b {n} 1; BITFIELD b INCRBY u8 {n} 1; BITPOS b 1;"
-                  "BITCOUNT b {n} {n} BIT; STRLEN b; GETRANGE b 0 9; APPEND b x",
-                  bits, DESCENT_STEPS)
+                  "BITCOUNT b {n} {n} BIT; STRLEN b; GETRANGE b 0 9", bits, DESCENT_STEPS)
     counter.once("BITCOUNT b; BITOP NOT inverse b")
+    bit_count = 8 * APPENDED_SIZE * size // (10 * SIZE)
+    node.send(("SETBIT", "appended", bit, 1) for bit in range(0, bit_count, 80000))
+    counter.often("new", "APPEND appended x", bits, DESCENT_STEPS)
 
 
 def run_long_script(node, body, size):
