@@ -10,6 +10,9 @@ from harness import (QUORATE, Resp, Serve, case, contains, encode, equal, main, 
                      wait_until)
 
 WAIT_S = 120
+# A request waits for four times script-time-ms. A leader with less than a quarter of a processor
+# takes longer for the script, and that attempt is repeated.
+REQUEST_LIMIT_S = 10
 cluster = Serve(3, options=["--shards", "1", "--script-time-ms", "2500",
                             "--request-timeout-ms", "1500", "--prefer-leader-ms", "0",
                             "--election-min-ms", "1200", "--election-max-ms", "1500"])
@@ -30,9 +33,15 @@ def runaway():
         before = term()
         # Printing a number takes longer than the steps that it counts as, so CPU time ends this.
         script = "redis.call('set', 'half', 1) while true do local text = tostring(1.5) end"
-        client.send(encode("EVAL", script, 0) + encode("INCR", "n") + encode("EXISTS", "half"))
-        contains(str(client.read()), "exceeded script-time-ms")
-        equal([client.read(), client.read()], [1, 0])
+        for attempt in range(5):
+            began = time.monotonic()
+            client.send(encode("EVAL", script, 0) + encode("INCR", f"n{attempt}") +
+                        encode("EXISTS", "half"))
+            ended, *behind = (client.read() for _ in range(3))
+            if "OUTCOMEUNKNOWN" not in str(ended) or time.monotonic() - began < REQUEST_LIMIT_S:
+                break
+        contains(str(ended), "exceeded script-time-ms")
+        equal(behind, [1, 0])
         equal(term(), before)
 
 
