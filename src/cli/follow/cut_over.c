@@ -143,15 +143,16 @@ static int reject_copy(struct observer *observer, struct cluster_session *reader
     struct target *target = &observer->target;
     char reason[TARGET_ERROR_SIZE];
     memcpy(reason, target->error, sizeof reason);
-    int64_t shards = 0;
-    if (change_phase(observer, PHASE_LOADING) != Q_OK &&
-        target_ask_number(target, reader, "Q.RESUMEEXPIRY", &shards) != Q_OK) {
-        return target_fail(target, Q_ESTALE,
-                           "%s, and the cluster is unavailable. Send Q.RESUMEEXPIRY to that "
-                           "keyspace before the next cut-over, which then has the copy replaced",
+    if (change_phase(observer, PHASE_LOADING) == Q_OK) {
+        return target_fail(target, Q_ESTALE, "%s, so the importer has to load a new snapshot",
                            reason);
     }
-    return target_fail(target, Q_ESTALE, "%s, so the importer has to load a new snapshot", reason);
+    int64_t shards = 0;
+    const bool is_resumed = target_ask_number(target, reader, "Q.RESUMEEXPIRY", &shards) == Q_OK;
+    return target_fail(
+        target, Q_ESTALE,
+        "%s, and that could not be recorded. To have the copy replaced, %srepeat the cut-over",
+        reason, is_resumed ? "" : "send Q.RESUMEEXPIRY to that keyspace and ");
 }
 
 /* Has the importer replace a copy that may have lost keys together with its hold on expiry. */
