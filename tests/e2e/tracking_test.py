@@ -365,5 +365,23 @@ def users():
             equal(client.invalidated(), None)
 
 
+@case("BCAST is not flushed again for a lost keyspace that the user may not read")
+def foreign_keyspace():
+    with connect(1) as admin, connect(1) as client:
+        admin.ok("ACL", "SETUSER", "guest", "on", "nopass", "~*", "+@all", "resetkeyspaces")
+        client.ok("AUTH", "guest", "any")
+        client.ok("CLIENT", "TRACKING", "on", "BCAST")
+        lab("/nodes/1/isolate")
+        try:
+            equal(client.invalidated(), None)
+
+            def is_quiet():
+                client.pushes.clear()
+                return client.command("PING") and not client.pushes
+            wait_until(is_quiet, LIMIT_S, "a PING without a flush")
+        finally:
+            lab("/heal")
+
+
 if __name__ == "__main__":
     main()

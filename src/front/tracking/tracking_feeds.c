@@ -100,12 +100,17 @@ static void tell_prefix(struct tracker *tracker,
     key_list_clear(&list);
 }
 
-static void tell_broadcaster(struct tracker *tracker, const struct followed *followed)
+static bool may_read(const struct tracker *tracker, const struct followed *followed)
 {
     const struct session *session = tracker->resp->session;
     const struct front *front = session->front;
-    if ((front->checks_access && session_user(session) == NULL) ||
-        !session_has_keyspace(session, node_keyspace(front->node->ctx, followed->feed.keyspace))) {
+    return (!front->checks_access || session_user(session) != NULL) &&
+           session_has_keyspace(session, node_keyspace(front->node->ctx, followed->feed.keyspace));
+}
+
+static void tell_broadcaster(struct tracker *tracker, const struct followed *followed)
+{
+    if (!may_read(tracker, followed)) {
         return;
     }
     struct reader r = reader_of(buf_bytes(&tracker->prefixes.keys));
@@ -208,7 +213,7 @@ static void flush_broadcasters_again(struct tracking *tracking,
     const struct list *end = &tracking->broadcasters;
     for (struct list *at = end->next; at != end; at = at->next) {
         struct tracker *tracker = LIST_ITEM(at, struct tracker, link);
-        if (is_due || tracker->ping > followed->served_ping) {
+        if ((is_due || tracker->ping > followed->served_ping) && may_read(tracker, followed)) {
             tracker_flush(tracker, NULL);
         }
     }
@@ -406,7 +411,7 @@ void followed_turn(struct tracking *tracking, uint64_t now_ms)
         if (node_keyspace(ctx, followed_at(at)->feed.keyspace) != NULL) {
             drive(tracking, followed_at(at), now_ms);
         } else {
-            followed_at(at)->is_lost = false; /* No recovery will flush the caches. */
+            followed_at(at)->is_lost = false; /* So that all caches are flushed a last time. */
             lose(tracking, followed_at(at), now_ms);
             unfollow(followed_at(at));
         }
