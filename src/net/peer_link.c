@@ -695,8 +695,7 @@ static void lose_carrier(struct peer_link *link, bool closes)
     Q_CHECK(!link->in_message);
     link->stats.timeouts += has_timed_out;
     log_loss(link, "the peer's own connection has ended");
-    /* No frame in the queue is partly sent: frames are returned only after all were acknowledged.
-     */
+    /* No queued frame is partly sent: frames are returned only after all were acknowledged. */
     buf_clear(&link->queue);
     link->options.changed(link->options.context, link->options.peer, false);
     if (link->state == LINK_CONNECTED) {

@@ -8,7 +8,7 @@
 #define HEAD_SIZE   17 /* Term, stamp and kind. */
 /* An engine copies each row several times, so an entry is spilled in parts. The last is smaller. */
 #define PART_SIZE ((size_t)64 * 1024)
-#define PART_BITS 16
+#define PART_BITS 16 /* Enough for an entry of 4 GiB. */
 
 static struct bytes key_of(const struct replay_queue *queue,
                            raft_index index,

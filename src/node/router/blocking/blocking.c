@@ -102,7 +102,7 @@ void waits_send(struct router *router, node_id to, const struct wait_message *me
     /* Missed entries must precede the reply to an attempt, which may take the other path. */
     if (message->kind == WAIT_MISSED && waits_may_be_relayed(router, to)) {
         struct wait_message copy = *message;
-        copy.epoch = 0;
+        copy.epoch = 0; /* No channel has this epoch, so the copy is not counted in one. */
         send_on_path(router, to, via == NODE_NONE ? peer->router->path.waits_relay : NODE_NONE,
                      &copy);
     }
