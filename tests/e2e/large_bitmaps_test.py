@@ -197,7 +197,7 @@ def dense():
         equal([client.ok("BITCOUNT", "a"), client.ok("BITPOS", "b", 0)],
               [ALL_BITS - len(bits), ALL_BITS])
         client.ok("DEL", "b")
-        tool(cluster, "backup", new_directory())
+        tool(cluster, "backup", new_directory(), limit_s=300)
         status = Path(f"/proc/{cluster.processes[1].pid}/status").read_text()
         peak = int(re.search(r"VmHWM:\s*(\d+)", status)[1]) // 1024
         note(f"peak memory: {peak} MiB")

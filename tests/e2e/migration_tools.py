@@ -23,8 +23,8 @@ def send(port, lines):
         return [server.read() for _ in commands]
 
 
-def tool(cluster, *words, code=0):
-    got, out, err = run([QUORATE, *words, "--url", url_of(cluster)], LIMIT_S)
+def tool(cluster, *words, code=0, limit_s=LIMIT_S):
+    got, out, err = run([QUORATE, *words, "--url", url_of(cluster)], limit_s)
     equal(got, code, out + err)
     return out + err
 
