@@ -276,3 +276,9 @@ int cluster_session_write(struct cluster_session *session,
     }
     return Q_OK;
 }
+
+const char *cluster_session_exact_dbsize(const struct cluster_session *session)
+{
+    return session->has_option_prefix ? "Q.WITH LEVEL linearizable DBSIZE"
+                                      : "DBSIZE LEVEL linearizable";
+}

@@ -73,5 +73,7 @@ int cluster_session_write(struct cluster_session *session,
                           struct resp_batch *batch,
                           session_refusal_fn refused,
                           void *context);
+/* The command for a linearizable DBSIZE, in a session that has been open. */
+const char *cluster_session_exact_dbsize(const struct cluster_session *session);
 
 #endif

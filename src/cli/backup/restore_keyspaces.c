@@ -101,8 +101,7 @@ bool restore_first_is_empty(struct restore *restore, const char *name)
 {
     int64_t keys = 0;
     const struct cluster_client *client = &restore->request->client;
-    const char *question = restore->session.has_option_prefix ? "Q.WITH LEVEL linearizable DBSIZE"
-                                                              : "DBSIZE LEVEL linearizable";
+    const char *question = cluster_session_exact_dbsize(&restore->session);
     if (cluster_session_ask_number(&restore->session, question, &keys) != Q_OK) {
         cluster_complain(client,
                          "%s does not say whether the cluster is empty: %s; --host and "

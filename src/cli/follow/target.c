@@ -89,10 +89,7 @@ int target_hold_expiry(struct target *target, struct cluster_session *reader)
 {
     /* A read of all shards waits out an outage, which would leave the write's outcome unknown. */
     int64_t keys = 0;
-    int result = target_ask_number(target, reader,
-                                   reader->has_option_prefix ? "Q.WITH LEVEL linearizable DBSIZE"
-                                                             : "DBSIZE LEVEL linearizable",
-                                   &keys);
+    int result = target_ask_number(target, reader, cluster_session_exact_dbsize(reader), &keys);
     if (result != Q_OK) {
         return result;
     }
