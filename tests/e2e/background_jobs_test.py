@@ -180,8 +180,16 @@ def refill(shard):
 
 
 def checksum(shard):
-    wait_until(lambda: shard.metric("storage_scanned_rows") >= 0.98 * shard.row_count,
-               LIMIT_S, "a round of checksums has read all rows")
+    """Returns how much faster it may have run: each step that waits doubles the rate."""
+    pending = [1]
+
+    def has_read_all():
+        page = shard.ask(shard.holder, "/metrics").decode()
+        pending.append(int(re.search(r"^quorate_checksums_pending (\d+)$", page, re.M)[1]))
+        return shard.metric("storage_scanned_rows") >= 0.98 * shard.row_count
+    wait_until(has_read_all, LIMIT_S, "a round of checksums has read all rows")
+    note(f"up to {max(pending)} steps were pending")
+    return 2 ** (max(pending) - 1)
 
 
 def scrub(shard):
@@ -206,8 +214,8 @@ def run_job(shard, job):
     before = shard.work()
     if is_periodic:  # It may have begun already.
         before.update(workers=0, steps=0, seconds=shard.started)
-    job(shard)
-    return shard.work_since(before)
+    speed_up = job(shard) or 1
+    return {**shard.work_since(before), "speed_up": speed_up}
 
 
 def check_job(engine, shape, size, job, work):
@@ -227,7 +235,8 @@ def check_job(engine, shape, size, job, work):
     else:
         expect(in_loop <= LOOP_SHARE_MAX * read + OTHER_READS_SIZE, f"{text}: {work}")
     if job in RATES and shape is not mostly_deleted_strings:
-        expect(size * VALUE_SIZE <= BURST_SIZE + RATES[job] * work["seconds"], f"too fast: {work}")
+        rate = RATES[job] * work["speed_up"]
+        expect(size * VALUE_SIZE <= BURST_SIZE + rate * work["seconds"], f"too fast: {work}")
 
 
 def check_jobs(engine, shape, size):
