@@ -135,6 +135,10 @@ class Shard:
     def metric(self, name):
         return self.metrics(self.holder)[name]
 
+    def gauge(self, name):
+        page = self.ask(self.holder, "/metrics").decode()
+        return int(re.search(rf"^quorate_{name} (\d+)$", page, re.M)[1])
+
     def work(self):
         """Of all nodes together."""
         work = collections.Counter(seconds=time.monotonic())
@@ -184,8 +188,7 @@ def checksum(shard):
     pending = [1]
 
     def has_read_all():
-        page = shard.ask(shard.holder, "/metrics").decode()
-        pending.append(int(re.search(r"^quorate_checksums_pending (\d+)$", page, re.M)[1]))
+        pending.append(shard.gauge("checksums_pending"))
         return shard.metric("storage_scanned_rows") >= 0.98 * shard.row_count
     wait_until(has_read_all, LIMIT_S, "a round of checksums has read all rows")
     note(f"up to {max(pending)} steps were pending")
@@ -244,6 +247,8 @@ def check_jobs(engine, shape, size):
     with Serve(2, OPTIONS) as serve:
         shard = Shard(serve, engine)
         shard.send(shape(size))
+        if engine == "leaderless":  # The loop's reads for a purge would count as the job's.
+            wait_until(lambda: shard.gauge("tombstones") == 0, LIMIT_S, "tombstones are purged")
         for job in JOBS[engine]:
             work = run_job(shard, job)
             check_job(engine, shape, size, job, work)
