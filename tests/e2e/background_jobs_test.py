@@ -83,6 +83,9 @@ def one_large_set(size):
     return [("SADD", "a", *pairs[1::2]) for pairs in batches(range(size))]
 
 
+RANDOM_FILLS = (one_large_hash, one_large_hash_with_expiring_fields, one_large_set)
+
+
 class Shard:
     """Two nodes, one of which holds the only shard of keyspace 1."""
 
@@ -218,7 +221,12 @@ def run_job(shard, job):
     if is_periodic:  # It may have begun already.
         before.update(workers=0, steps=0, seconds=shard.started)
     speed_up = job(shard) or 1
-    return {**shard.work_since(before), "speed_up": speed_up}
+    return {**shard.work_since(before), "speed_up": speed_up, "stored": shard.stored_size}
+
+
+def sorted_backup_reads_max(work, size):
+    """The table files once, with the overwritten pages in their blocks, and the spool once."""
+    return 1.1 * (work["stored"] + size)
 
 
 def check_job(engine, shape, size, job, work):
@@ -232,7 +240,11 @@ def check_job(engine, shape, size, job, work):
     text = (f"{job.__name__} of {size} values: {factor:.2f} times the data, "
             f"{100 * in_loop / max(read, 1):.1f} % in the loop, {work['steps']:.0f} steps")
     note(text)
-    expect(0 < factor <= READ_FACTOR_MAX, text)
+    factor_max = READ_FACTOR_MAX
+    if job is backup and shape in RANDOM_FILLS:  # They may leave too few files for a compaction.
+        data_size = size * row_size
+        factor_max = max(factor_max, sorted_backup_reads_max(work, data_size) / data_size)
+    expect(0 < factor <= factor_max, f"{text}: {work}")
     if job is reshard and work["expired_holds"] > 0:
         note("a worker was starved for over a second, so the follower's loop has read for itself")
     else:
@@ -270,14 +282,13 @@ def register_shape(engine, shape, long_only=False):
 
 @case("raft: a backup right after a random fill reads the table files once, and its spool once")
 def uncompacted():
-    """The files still hold overwritten pages, in the same blocks as the live ones."""
     with Serve(1, OPTIONS) as serve:
         shard = Shard(serve, "raft")
         shard.send(one_large_hash(SIZE))
         work = run_job(shard, backup)
         read, size = work["workers"] + work["loop"], SIZE * (VALUE_SIZE + ELEMENT_OVERHEAD)
         note(f"{read / size:.2f} times the data; the files hold {shard.stored_size / size:.2f}")
-        expect(size < read <= 1.1 * (shard.stored_size + size), work)
+        expect(size < read <= sorted_backup_reads_max(work, size), work)
         expect(work["loop"] <= OTHER_READS_SIZE, work)
 
 
