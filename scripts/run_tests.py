@@ -81,6 +81,7 @@ SIM_DIALECTS = ("sharded", "partitioned", "ring", "raft-keys", "replicas", "nati
 PLANT_SAMPLE = "a sample of planted bugs"
 LOG_LINES_SHOWN = 120
 SUMMARY_END_LINES = 10  # The summary has so many of each end of a failed case's diagnostics.
+EXCEPTION_LINE = re.compile(r"# (\w+\.)*[A-Z]\w+: ")  # The last line of a Python traceback.
 TERM_GRACE_S = 5
 
 ENVIRONMENT = {
@@ -583,7 +584,10 @@ def cause_of(case: Case) -> list[str]:
     lines = [case.why, *case.diagnostics] if case.why else case.diagnostics
     if len(lines) <= 2 * SUMMARY_END_LINES:
         return lines
-    return [*lines[:SUMMARY_END_LINES], "...", *lines[-SUMMARY_END_LINES:]]
+    messages = [line for line in lines[SUMMARY_END_LINES:-SUMMARY_END_LINES]
+                if EXCEPTION_LINE.match(line)]
+    return [*lines[:SUMMARY_END_LINES], "...", *messages[:SUMMARY_END_LINES],
+            *lines[-SUMMARY_END_LINES:]]
 
 
 def print_skips(suites: list[Suite]) -> None:

@@ -113,6 +113,9 @@ CASES = [
     ("the summary keeps both ends of a long cause",
      lambda: [line.split()[-1] for line in end_of_summary("echo not ok; seq -f '# %g' 50")[1:-1]],
      [*map(str, range(1, 11)), "...", *map(str, range(41, 51))]),
+    ("the summary keeps the message of an exception from the middle of a long cause",
+     lambda: end_of_summary("echo not ok; seq -f '# %g' 20; echo '# harness.Failure: why'; "
+                            "seq -f '# %g' 20")[12], "     | # harness.Failure: why"),
     ("the summary tells cases left to the long run from those that could not run",
      lambda: end_of_summary("echo 'ok 1 - a # SKIP no root'; "
                             "echo 'ok 2 - b # SKIP only in the long run'")[-3:-1],
