@@ -120,6 +120,13 @@ class Part:
 
 
 @dataclasses.dataclass
+class Counts:
+    passed: int
+    failed: int  # At least 1 if the run has not passed, for whatever reason.
+    skipped: int
+
+
+@dataclasses.dataclass
 class Result:
     is_passed: bool
     passed: int
@@ -231,11 +238,16 @@ def load(parts: list[Part], records: Path, current_source: Callable[[], str], pa
         raise ValueError(f"{record.directory} has another seed; remove that directory first")
     for part in parts:
         own = record.result_of(part)
-        if part.result_name in saved["results"]:
-            both = [own, Result(**saved["results"][part.result_name])]
-            record.add(part, max(filter(None, both), key=lambda one: (one.runs, not one.is_passed)))
-        if record.result_of(part) != own or not (own or record.progress_of(part)):
-            record.set_progress(part, saved.get("progress", {}).get(part.result_name, {}))
+        fields = saved["results"].get(part.result_name)
+        theirs = Result(**fields) if fields else None
+        if theirs is not None:
+            record.add(part, max(own or theirs, theirs,
+                                 key=lambda one: (one.runs, not one.is_passed)))
+        progress = saved.get("progress", {}).get(part.result_name, {})
+        if record.result_of(part) != own:
+            record.set_progress(part, progress)
+        elif own == theirs:
+            record.set_progress(part, {**progress, **record.progress_of(part)})
     return record
 
 
@@ -250,30 +262,21 @@ class Runner:
         for part in parts:
             self.run_part(part)
 
-    def run_part(self, part: Part) -> None:
-        """Shows and logs its output, and records the counts of its last line."""
-        record = self.record
-        environment = {**os.environ, **LONG_ENVIRONMENT, "QUORATE_TEST_SEED": record.seed,
+    def run_suites(self, part: Part, suites: list[str], source: str) -> Counts | None:
+        """Shows and logs their output. None if they were interrupted before any failure."""
+        environment = {**os.environ, **LONG_ENVIRONMENT, "QUORATE_TEST_SEED": self.record.seed,
                        slices.VARIABLE: part.slice}
-        commit = git(ROOT, "describe", "--always", "--dirty", "--abbrev=8").decode().strip()
-        source = record.current_source()
-        kept = record.progress_of(part)
-        if len(kept) == len(part.suites):
-            kept = {}  # The part has failed outside its suites.
-        record.set_progress(part, kept)
-        command = [*part.command, pattern_of([name for name in part.suites if name not in kept])]
-        began = time.monotonic()
         with self.lock:
             if self.is_stopped:
-                return
+                return None
             print(f"=== {part.name}", flush=True)
             # In its own session it gets Ctrl-C only through `stop`, and is not recorded as failed.
-            process = subprocess.Popen(command, env=environment, stdout=subprocess.PIPE,
-                                       stderr=subprocess.STDOUT, text=True, errors="replace",
-                                       start_new_session=True)
+            process = subprocess.Popen([*part.command, pattern_of(suites)], env=environment,
+                                       stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                                       errors="replace", start_new_session=True)
             self.processes.append(process)
         line, failures = "", 0
-        with process, (record.directory / f"{part.name}.log").open("a", 1) as log:
+        with process, (self.record.directory / f"{part.name}.log").open("a", 1) as log:
             assert process.stdout is not None
             for line in process.stdout:
                 print(f"{part.name}: {line}", end="", flush=True)
@@ -282,20 +285,35 @@ class Runner:
                 failures += line.startswith("     failed: ") and not self.is_stopped
         counts = re.fullmatch(r"(\d+) passed, (\d+) failed(?:, (\d+) skipped)?", line.strip())
         passed, failed, skipped = map(int, counts.groups("0")) if counts else (0, 0, 0)
+        if self.is_stopped:
+            return Counts(passed, failures, skipped) if failures else None
         is_passed = process.returncode == 0 and passed > 0 and failed == skipped == 0
-        failed = failures if self.is_stopped else failed or int(not is_passed)
+        return Counts(passed, failed or int(not is_passed), skipped)
+
+    def run_part(self, part: Part) -> None:
+        """Runs its suites that have not passed, and records the result."""
+        record = self.record
+        commit = git(ROOT, "describe", "--always", "--dirty", "--abbrev=8").decode().strip()
+        source = record.current_source()
+        kept = record.progress_of(part)
+        if len(kept) == len(part.suites):
+            kept = {}  # The part has failed outside its suites.
+        record.set_progress(part, kept)
+        began = time.monotonic()
+        counts = self.run_suites(part, [name for name in part.suites if name not in kept], source)
+        if counts is None:
+            return
         earlier = record.result_of(part)
-        passed += sum(cases for cases, _ in kept.values())
+        passed = counts.passed + sum(cases for cases, _ in kept.values())
         sources = {source, record.current_source(), *(name for _, name in kept.values())}
         minutes = max((time.monotonic() - began) / 60, earlier.minutes if earlier and kept else 0)
-        if not self.is_stopped or failures > 0:
-            record.add(part, Result(
-                is_passed, passed, failed, skipped, round(minutes, 2),
-                runs=earlier.runs + 1 if earlier else 1,
-                failed_at_first=earlier.failed_at_first if earlier else failed,
-                source=source if len(sources) == 1 else "edited", commit=commit))
-            if is_passed:
-                record.set_progress(part, {})
+        record.add(part, Result(
+            counts.failed == 0, passed, counts.failed, counts.skipped, round(minutes, 2),
+            runs=earlier.runs + 1 if earlier else 1,
+            failed_at_first=earlier.failed_at_first if earlier else counts.failed,
+            source=source if len(sources) == 1 else "edited", commit=commit))
+        if counts.failed == 0:
+            record.set_progress(part, {})
 
     def note_progress(self, part: Part, line: str, source: str) -> None:
         suite = PASSED_SUITE.match(line)

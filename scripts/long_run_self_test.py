@@ -140,8 +140,12 @@ def is_carried_over(directory: Path) -> bool:
     save(parts, second, directory / "saved")
     first.set_progress(parts[0], {"a": (1, "earlier")})
     first = load(parts, directory / "first", lambda: "later", directory / "saved")
+    is_replaced = not first.progress_of(parts[0])
+    second.set_progress(parts[0], {"a": (1, "source")})  # It has gone on from the same failure.
+    save(parts, second, directory / "saved")
+    first = load(parts, directory / "first", lambda: "later", directory / "saved")
     return (is_same and list(map(first.has_passed, parts)) == [False, True, False]
-            and not first.progress_of(parts[0]))
+            and is_replaced and "a" in first.progress_of(parts[0]))
 
 
 def refuses_foreign_results(directory: Path) -> bool:
