@@ -35,8 +35,6 @@
 /* Of one read: while the peer may return frames, and otherwise. */
 #define READ_SIZE       ((size_t)64 * 1024)
 #define SMALL_READ_SIZE ((size_t)4 * 1024)
-/* A control connection is replaced when returned frames are missing this many times in a row. */
-#define GAPS_MAX 2
 
 enum link_state { LINK_WAITING, LINK_DIALLING, LINK_HANDSHAKING, LINK_CONNECTED, LINK_BREAKING };
 
@@ -66,9 +64,7 @@ struct peer_link {
     struct peer_link_stats stats;
     struct duplex duplex;
     struct peer_carrier *carrier; /* Borrowed; NULL = none. Written to only while CONNECTED. */
-    uint64_t source_serial; /* Of the accepted connection that brought the peer's last frame. */
-    uint32_t gaps;          /* In the frame numbers there, since a returned frame last arrived. */
-    struct buf input;       /* Owned. Reading also tells when the peer hangs up. */
+    struct buf input;             /* Owned. Reading also tells when the peer hangs up. */
     bool ignores_input; /* Of this connection: it has brought something other than such frames. */
     struct tls_channel *tls; /* Owned; NULL = this connection is plain. */
     struct buf ciphertext;   /* Owned. Room for one read. */
@@ -248,25 +244,11 @@ static void reserve(uv_handle_t *handle, size_t suggested, uv_buf_t *out)
     *out = uv_buf_init((char *)room, (unsigned)size);
 }
 
-/* Only control frames change connections before all earlier ones have arrived. */
-static bool is_out_of_sequence(const struct peer_link *link, const struct frame *frame)
-{
-    const uint16_t last = link->duplex.received;
-    return link->is_control && last != 0 && frame->number != 0 &&
-           frame->number != last % UINT16_MAX + 1;
-}
-
-/* Drops a returned frame that later ones have overtaken on the peer's own connection. */
 static void take_frame(struct peer_link *link, const struct frame *frame)
 {
-    link->gaps = 0;
-    if (is_out_of_sequence(link, frame)) {
-        return;
+    if (duplex_accept_returned(&link->duplex, link->is_control, frame, turn_ms(link))) {
+        link->options.receive(link->options.context, frame);
     }
-    if (frame->from > frame->to) {
-        duplex_note(&link->duplex, frame, turn_ms(link));
-    }
-    link->options.receive(link->options.context, frame);
 }
 
 /* False: the input is not a frame of the peer for this node. */
@@ -411,7 +393,6 @@ static void become_connected(struct peer_link *link)
 {
     /* A backlog must not arrive among new frames. What the kernel or TLS has taken still may. */
     leave_carrier(link, carrier_queue_size(link) > 0);
-    link->gaps = 0;
     link->state = LINK_CONNECTED;
     link->connected_at_ms = clock_monotonic_ms();
     link->failures = 0;
@@ -703,13 +684,6 @@ static void lose_carrier(struct peer_link *link, bool closes)
     }
 }
 
-/* A gap in the numbers on one connection of the peer stands for frames that it has returned. */
-static void count_gap(struct peer_link *link, const struct frame *frame, uint64_t serial)
-{
-    link->gaps = serial == link->source_serial ? link->gaps + is_out_of_sequence(link, frame) : 0;
-    link->source_serial = serial;
-}
-
 void peer_link_note_frame(struct peer_link *link,
                           const struct frame *frame,
                           struct peer_carrier *carrier)
@@ -734,9 +708,10 @@ void peer_link_note_frame(struct peer_link *link,
         carrier->link = link;
         set_socket_options(connection_descriptor(carrier->connection));
     }
-    count_gap(link, frame, carrier->serial);
+    const bool is_stalled =
+        link->is_control && duplex_detect_stall(&link->duplex, frame, carrier->serial);
     duplex_note(&link->duplex, frame, turn_ms(link));
-    if (link->gaps >= GAPS_MAX) {
+    if (is_stalled) {
         break_off(link, "returned frames do not arrive");
     }
 }

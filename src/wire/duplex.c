@@ -2,6 +2,14 @@
 
 #include "base/check.h"
 
+/* Returned frames have stalled when they are missing this many times in a row. */
+#define GAPS_MAX 2
+
+static uint16_t number_after(uint16_t number)
+{
+    return (uint16_t)(number % UINT16_MAX + 1);
+}
+
 static bool all_have_arrived(const struct duplex *duplex)
 {
     return duplex->written != 0 && duplex->acknowledged == duplex->written;
@@ -12,7 +20,7 @@ void duplex_stamp(struct duplex *duplex, struct frame *frame)
     Q_CHECK(frame->from != NODE_NONE && frame->to != NODE_NONE);
     uint16_t number = duplex->received;
     if (frame->from > frame->to) {
-        const uint16_t next = (uint16_t)(duplex->stamped % UINT16_MAX + 1);
+        const uint16_t next = number_after(duplex->stamped);
         /* A number that is still in use would make an old acknowledgement look like a new one. */
         duplex->is_unnumbered = next == duplex->acknowledged;
         duplex->stamped = duplex->is_unnumbered ? duplex->stamped : next;
@@ -37,6 +45,37 @@ void duplex_note(struct duplex *duplex, const struct frame *frame, uint64_t now_
         duplex->acknowledged = frame->number;
         duplex->waits_since_ms = now_ms;
     }
+}
+
+static bool is_out_of_sequence(const struct duplex *duplex, const struct frame *frame)
+{
+    return duplex->received != 0 && frame->number != 0 &&
+           frame->number != number_after(duplex->received);
+}
+
+bool duplex_accept_returned(struct duplex *duplex,
+                            bool is_control,
+                            const struct frame *frame,
+                            uint64_t now_ms)
+{
+    duplex->gaps = 0;
+    /* Only control frames change connections before all earlier ones have arrived. */
+    if (is_control && is_out_of_sequence(duplex, frame)) {
+        return false;
+    }
+    if (frame->from > frame->to) {
+        duplex_note(duplex, frame, now_ms);
+    }
+    return true;
+}
+
+/* A gap in the numbers on one connection of the peer stands for frames that it has returned. */
+bool duplex_detect_stall(struct duplex *duplex, const struct frame *frame, uint64_t connection)
+{
+    duplex->gaps =
+        connection == duplex->connection ? duplex->gaps + is_out_of_sequence(duplex, frame) : 0;
+    duplex->connection = connection;
+    return duplex->gaps >= GAPS_MAX;
 }
 
 bool duplex_choose(struct duplex *duplex, bool is_control, size_t size, uint64_t now_ms)

@@ -29,8 +29,12 @@
 
 /* All zero at first. Frame numbers wrap around, and skip 0, which means none. */
 struct duplex {
-    bool peer_shares;  /* Its frames have FRAME_SHARES, so it can read numbers. */
-    uint16_t received; /* At the lower id: the peer's last numbered frame. */
+    bool peer_shares; /* Its frames have FRAME_SHARES, so it can read numbers. */
+
+    /* At the lower id. */
+    uint16_t received;   /* The peer's last numbered frame. */
+    uint64_t connection; /* The peer's own connection that was last used. */
+    uint32_t gaps;       /* In the frame numbers there, since a returned frame last arrived. */
 
     /* At the higher id. */
     uint16_t stamped;
@@ -49,6 +53,15 @@ struct duplex {
 void duplex_stamp(struct duplex *duplex, struct frame *frame);
 /* A frame of the peer has arrived, on either connection. */
 void duplex_note(struct duplex *duplex, const struct frame *frame, uint64_t now_ms);
+/* duplex_note for a returned frame. False: later frames have overtaken it, and it must be dropped.
+ */
+bool duplex_accept_returned(struct duplex *duplex,
+                            bool is_control,
+                            const struct frame *frame,
+                            uint64_t now_ms);
+/* Call it before duplex_note, for a control frame on a connection that the peer has dialled. True:
+ * returned frames do not arrive, so this node's own connection must be replaced. */
+bool duplex_detect_stall(struct duplex *duplex, const struct frame *frame, uint64_t connection);
 /* The frames stamped since the last call, of `size` bytes together, are to be written. True: on the
  * peer's connection. */
 bool duplex_choose(struct duplex *duplex, bool is_control, size_t size, uint64_t now_ms);
