@@ -209,6 +209,9 @@ static void flush_broadcasters_again(struct tracking *tracking,
                                      uint64_t now_ms)
 {
     const bool is_due = now_ms >= followed->flushed_at_ms + TRACKING_SILENCE_MS;
+    if (!is_due && tracking->ping_count <= followed->served_ping) {
+        return;
+    }
     followed->flushed_at_ms = is_due ? now_ms : followed->flushed_at_ms;
     const struct list *end = &tracking->broadcasters;
     for (struct list *at = end->next; at != end; at = at->next) {
@@ -217,6 +220,13 @@ static void flush_broadcasters_again(struct tracking *tracking,
             tracker_flush(tracker, NULL);
         }
     }
+}
+
+static void release_waiters(struct tracking *tracking, struct followed *followed)
+{
+    release_writes(followed, UINT64_MAX);
+    release_pings(tracking, followed, tracking->ping_count);
+    note_started(followed);
 }
 
 static void lose(struct tracking *tracking, struct followed *followed, uint64_t now_ms)
@@ -228,9 +238,7 @@ static void lose(struct tracking *tracking, struct followed *followed, uint64_t 
         followed->flushed_at_ms = now_ms;
         flush_all(tracking, false);
     }
-    release_writes(followed, UINT64_MAX);
-    release_pings(tracking, followed, tracking->ping_count);
-    note_started(followed);
+    release_waiters(tracking, followed);
 }
 
 /* May be called from within the node, so the next turn does the work. */
@@ -411,8 +419,8 @@ void followed_turn(struct tracking *tracking, uint64_t now_ms)
         if (node_keyspace(ctx, followed_at(at)->feed.keyspace) != NULL) {
             drive(tracking, followed_at(at), now_ms);
         } else {
-            followed_at(at)->is_lost = false; /* So that all caches are flushed a last time. */
-            lose(tracking, followed_at(at), now_ms);
+            flush_all(tracking, false);
+            release_waiters(tracking, followed_at(at));
             unfollow(followed_at(at));
         }
     }
