@@ -115,10 +115,9 @@ static bool mark_damage(const struct server *server, int result, const char *rea
 
 static void pace_store(struct server *server)
 {
-    const struct table_stats table = table_stats(server->table);
     const struct rocks_foreground foreground = {
-        .reads = table.hits + table.misses,
-        .written = table.written,
+        .reads = read_counts_of(server->table).reads,
+        .written = table_stats(server->table).written,
         .disk_percent = pacer_disk_percent(node_pacer(server->node->ctx), clock_monotonic_ms())};
     rocks_note_foreground(server->rocks, foreground);
 }
