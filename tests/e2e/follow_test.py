@@ -336,6 +336,29 @@ def outage_during_hold():
             following.cut_over()
 
 
+@case("the slower of two cut-overs leaves the source closed, and expiry running")
+def concurrent_cut_overs():
+    def overtake_when(is_due):
+        def run_faster(request):
+            if not is_overtaken.is_set() and is_due(source, request):
+                is_overtaken.set()
+                following.cut_over()
+
+        is_overtaken = threading.Event()
+        with Redis() as source:
+            source.connection.ok("SET", "k", 1)
+            with importer(source) as following:
+                following.catch_up(source)
+                said = relayed_importer(source, run_faster).run(
+                    "--cut-over", "--pause-ms", 20000, "--timeout-ms", 20000, code=1)
+                expect(b"client|unpause" not in source.ok("INFO", "commandstats"), said)
+                equal(here(0).ok("Q.RESUMEEXPIRY"), 0)
+                contains(said, "another cut-over has ended the import")
+
+    overtake_when(lambda source, _: b"client|pause" in source.ok("INFO", "commandstats"))
+    overtake_when(lambda _, request: b"Q.HOLDEXPIRY" in request)
+
+
 @case("an outage of the keyspace before the check for a flush costs no new snapshot")
 def outage_before_hold():
     failed = []

@@ -98,23 +98,28 @@ int attach_check_target(struct follower *follower)
     return result;
 }
 
-/* target_hold_expiry for a keyspace of the import. A cut-over may have ended the import meanwhile,
- * and then a new hold must not stay. */
-static int hold_expiry(struct follower *follower, struct space *space)
+/* Removes a new hold on expiry if a cut-over has ended the import meanwhile. */
+static int confirm_hold(struct follower *follower, struct space *space)
 {
-    struct checkpoint *checkpoint = &follower->checkpoint;
+    const int result = follower_save(follower);
+    const enum phase phase = follower->checkpoint.phase;
+    if (result == Q_ELOCKED && (phase == PHASE_NONE || phase == PHASE_CLOSED)) {
+        int64_t shards = 0;
+        (void)target_ask_number(&follower->target, &space->reader, "Q.RESUMEEXPIRY", &shards);
+    }
+    return result;
+}
+
+/* Q_ESTALE: the keyspace may have lost its hold on expiry, and keys with it. */
+static int renew_hold(struct follower *follower, struct space *space)
+{
     int result = target_hold_expiry(&follower->target, &space->reader);
     if (result != Q_ESTALE) {
         return result;
     }
     char reason[TARGET_ERROR_SIZE];
     memcpy(reason, follower->target.error, sizeof reason);
-    result = follower_save(follower);
-    if (result == Q_ELOCKED &&
-        (checkpoint->phase == PHASE_NONE || checkpoint->phase == PHASE_CLOSED)) {
-        int64_t shards = 0;
-        (void)target_ask_number(&follower->target, &space->reader, "Q.RESUMEEXPIRY", &shards);
-    }
+    result = confirm_hold(follower, space);
     return result == Q_OK ? target_fail(&follower->target, Q_ESTALE, "%s", reason) : result;
 }
 
@@ -136,8 +141,11 @@ int attach_database(struct follower *follower, unsigned database, struct space *
     }
     checkpoint->databases[checkpoint->database_count++] = database;
     result = follower_save(follower);
-    result = result == Q_OK ? hold_expiry(follower, *out_space) : result;
-    return result == Q_ESTALE ? Q_OK : result; /* A new keyspace has had no hold. */
+    int64_t shards = 0;
+    result = result == Q_OK ? target_ask_number(&follower->target, &(*out_space)->reader,
+                                                "Q.HOLDEXPIRY", &shards)
+                            : result;
+    return result == Q_OK ? confirm_hold(follower, *out_space) : result;
 }
 
 /* ---- links ---- */
@@ -289,7 +297,7 @@ static int reopen_keyspace(struct follower *follower, unsigned database)
 {
     struct space *space = NULL;
     const int result = lanes_open(&follower->lanes, database, &space);
-    return result == Q_OK ? hold_expiry(follower, space) : result;
+    return result == Q_OK ? renew_hold(follower, space) : result;
 }
 
 static int resume(struct follower *follower)

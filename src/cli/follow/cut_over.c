@@ -24,6 +24,8 @@
 #define LEAVE_MS        500
 #define LEAVE_FORCED_MS 6000
 
+#define OVERTAKEN "another cut-over has ended the import"
+
 struct cut_over {
     const struct follow_request *request;
     struct observer *observer;
@@ -136,23 +138,44 @@ static int open_keyspaces(struct cut_over *cut_over)
     return result;
 }
 
-/* Records that the copy has failed its check, for the reason in target.error. If that fails, or
- * another cut-over has been faster, the hold that the check has set must not stay. */
-static int reject_copy(struct observer *observer, struct cluster_session *reader)
+/* Has the importer replace a copy that failed a check, for the reason in target.error. False if
+ * that could not be recorded, or another cut-over was faster; target.error then keeps the reason.
+ */
+static bool reject_copy(struct observer *observer)
 {
     struct target *target = &observer->target;
     char reason[TARGET_ERROR_SIZE];
     memcpy(reason, target->error, sizeof reason);
-    if (change_phase(observer, PHASE_LOADING) == Q_OK) {
-        return target_fail(target, Q_ESTALE, "%s, so the importer has to load a new snapshot",
-                           reason);
-    }
+    const bool is_recorded = change_phase(observer, PHASE_LOADING) == Q_OK;
+    (void)target_fail(target, Q_ESTALE, "%s, %s", reason,
+                      is_recorded ? "so the importer has to load a new snapshot"
+                                  : "and that could not be recorded");
+    return is_recorded;
+}
+
+/* Whether another cut-over has finished. A flush also removes the head, so that alone is no proof.
+ */
+static bool is_overtaken(struct observer *observer)
+{
+    return observer->checkpoint.phase == PHASE_NONE &&
+           import_state_is_cut_over(&observer->target.first);
+}
+
+/* Removes the hold that a failed check has set, so that the next check fails too. */
+static int undo_hold(struct observer *observer, struct cluster_session *reader)
+{
+    struct target *target = &observer->target;
+    char reason[TARGET_ERROR_SIZE];
+    memcpy(reason, target->error, sizeof reason);
     int64_t shards = 0;
     const bool is_resumed = target_ask_number(target, reader, "Q.RESUMEEXPIRY", &shards) == Q_OK;
-    return target_fail(
-        target, Q_ESTALE,
-        "%s, and that could not be recorded. To have the copy replaced, %srepeat the cut-over",
-        reason, is_resumed ? "" : "send Q.RESUMEEXPIRY to that keyspace and ");
+    if (observer->checkpoint.phase == PHASE_CLOSED || is_overtaken(observer)) {
+        return target_fail(target, Q_ESTALE, OVERTAKEN "%s%s",
+                           is_resumed ? "" : "; send Q.RESUMEEXPIRY to keyspace ",
+                           is_resumed ? "" : reader->label);
+    }
+    return target_fail(target, Q_ESTALE, "%s. To have the copy replaced, %srepeat the cut-over",
+                       reason, is_resumed ? "" : "send Q.RESUMEEXPIRY to that keyspace and ");
 }
 
 /* Has the importer replace a copy that may have lost keys together with its hold on expiry. */
@@ -164,7 +187,7 @@ static int check_holds(struct cut_over *cut_over)
         struct cluster_session *reader = &cut_over->lanes.spaces[i].reader;
         result = target_hold_expiry(target, reader);
         if (result == Q_ESTALE) {
-            return reject_copy(cut_over->observer, reader);
+            return reject_copy(cut_over->observer) ? result : undo_hold(cut_over->observer, reader);
         }
     }
     return result;
@@ -181,12 +204,11 @@ static int check_counts(struct cut_over *cut_over)
 /* Has the importer replace a copy that lacks keys. */
 static int check_copy(struct cut_over *cut_over)
 {
-    struct target *target = &cut_over->observer->target;
     const int result = check_counts(cut_over);
-    return result == Q_ESTALE && change_phase(cut_over->observer, PHASE_LOADING) == Q_OK
-               ? target_fail(target, result, "%s, so the importer has to load a new snapshot",
-                             target->error)
-               : result;
+    if (result == Q_ESTALE) {
+        (void)reject_copy(cut_over->observer);
+    }
+    return result;
 }
 
 /* The phase is PHASE_CLOSED. Each step may be repeated. */
@@ -232,7 +254,7 @@ static enum cli_exit close_source(struct cut_over *cut_over)
     result = result == Q_OK ? await_small_lag(cut_over) : result;
     result = result == Q_OK ? result_of(cut_over, closing_plan(&cut_over->closing)) : result;
     if (result != Q_OK) {
-        return fail(cut_over, "The source was not paused");
+        return fail(cut_over, "The source was not paused by this command");
     }
     result = drain_source(cut_over);
     result = result == Q_OK ? check_copy(cut_over) : result;
@@ -242,6 +264,11 @@ static enum cli_exit close_source(struct cut_over *cut_over)
     }
     if (cut_over->observer->checkpoint.phase == PHASE_CLOSED) { /* The write is in doubt. */
         return fail(cut_over, "The source stays closed to writes. Repeat the command");
+    }
+    if (is_overtaken(cut_over->observer)) {
+        cluster_complain(cut_over->request->client,
+                         OVERTAKEN ". The source stays closed to writes");
+        return CLI_ERROR;
     }
     return fail(cut_over,
                 reopen_source(cut_over)
