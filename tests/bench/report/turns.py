@@ -186,24 +186,28 @@ class Row:
     def measure(self, pool, options):
         """Returns the cells. Another entry begins each round. One that fails leaves the row, and
         its system is started anew for the others."""
+        cells = {entry.name: {} for entry in self.entries}
+
         def prepare(entry):
             pool.get(self.pool_key(entry, options))
-            return {}
 
         def take_turn(entry):
             with pool.turn_of(self.pool_key(entry, options)) as system:
                 return entry.turn(system, options)
 
-        cells = {entry.name: {} for entry in self.entries}
-        turns = min(options.rounds, self.rounds_max) * self.turns_per_round
-        for number, step in enumerate([prepare] + [take_turn] * turns):
-            first = number % len(self.entries)
+        def record(entry, outcome):
+            cells[entry.name] = with_turn(cells[entry.name], outcome)
+            if problem(cells[entry.name]):
+                pool.drop(self.pool_key(entry, options))
+
+        for entry in self.entries:
+            if failure := attempt(prepare, entry):
+                record(entry, failure)
+        for number in range(min(options.rounds, self.rounds_max) * self.turns_per_round):
+            first = (number + 1) % len(self.entries)
             for entry in self.entries[first:] + self.entries[:first]:
                 if not problem(cells[entry.name]):
-                    outcome = attempt(step, entry)
-                    cells[entry.name] = with_turn(cells[entry.name], outcome) if outcome else {}
-                    if problem(cells[entry.name]):
-                        pool.drop(self.pool_key(entry, options))
+                    record(entry, attempt(take_turn, entry))
         return {entry.name: {"title": entry.title, **cells[entry.name]} for entry in self.entries}
 
 
