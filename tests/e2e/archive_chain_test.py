@@ -366,9 +366,7 @@ def retire():
         shutil.rmtree(deleted.destination)
         for process in cluster.processes.values():
             process.stop()
-        directory, plan = ["--data-dir", cluster.data_directory(1)], cluster.directory / "plan.json"
-        plan.write_text(run([QUORATE, "recover", "plan", *directory, "-o", "json"])[1])
-        equal(run([QUORATE, "recover", "apply", *directory, plan])[0], 0)
+        cluster.recover_alone(1)
         cluster.start(1)
         cluster.wait_ready([1])
         equal(known(), set(names))

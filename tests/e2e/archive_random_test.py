@@ -217,9 +217,7 @@ class History:
         self.end_branch()
         self.stop_nodes()
         self.nodes = [1]
-        directory, plan = ["--data-dir", self.cluster.data_directory(1)], new_directory() / "plan"
-        plan.write_text(quorate("recover", "plan", *directory, "-o", "json")[0])
-        quorate("recover", "apply", *directory, plan)
+        self.cluster.recover_alone(1)
         self.start_nodes()
         self.writers.start()
         self.begin_archive()

@@ -657,6 +657,21 @@ class Serve(Ports):
                 return self.is_ready(node)
             wait_until(ready, READY_LIMIT_S, f"node {node} is ready")
 
+    def recover_alone(self, node):
+        """Runs `quorate recover` on a stopped node, as the only survivor."""
+        directory, path = ["--data-dir", self.data_directory(node)], self.directory / "plan.json"
+        command = [QUORATE, "recover", "plan", *directory, "-o", "json"]
+        code, plan, errors = run(command)
+        if "about to install a snapshot" in errors:
+            self.start(node)
+            wait_until(lambda: self.has_started(node), READY_LIMIT_S, "the snapshot is installed")
+            self.processes[node].stop()
+            code, plan, errors = run(command)
+        equal(code, 0, errors)
+        path.write_text(plan)
+        code, _, errors = run([QUORATE, "recover", "apply", *directory, path])
+        equal(code, 0, errors)
+
     def role_changes(self):
         """How often the nodes have logged a new Raft role or leader, in any group. If this is the
         same before and after a measurement, no election or transfer has disturbed it."""

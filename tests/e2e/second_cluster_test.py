@@ -232,11 +232,7 @@ def never():
 @case("nodes that a recovery has abandoned stay stopped without the survivor, and can be recovered")
 def abandoned():
     def recover(node):
-        directory = ["--data-dir", cluster.data_directory(node)]
-        code, out, error = run([QUORATE, "recover", "plan", *directory, "-o", "json"])
-        equal(code, 0, error)
-        (cluster.directory / "plan.json").write_text(out)
-        equal(run([QUORATE, "recover", "apply", *directory, cluster.directory / "plan.json"])[0], 0)
+        cluster.recover_alone(node)
         cluster.start(node)
         cluster.wait_ready([node])
 

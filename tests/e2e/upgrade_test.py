@@ -12,7 +12,7 @@ import signal
 
 import released
 from harness import (QUORATE, Process, case, contains, equal, expect, free_base_port, main,
-                     new_directory, note, run, wait_until)
+                     new_directory, note, wait_until)
 from released import NEWEST
 from upgrade_cluster import (NODES, SPARE, cluster, expect_refusal, expect_same_replicas, metric,
                              quorate, replace, start_released_cluster, versions, wait_announced,
@@ -134,13 +134,7 @@ def new_clusters():
         wait_finalized(server, [1, 2, 3])
         for process in server.processes.values():
             process.stop()
-        directory = ["--data-dir", server.data_directory(1)]
-        code, plan, errors = run([QUORATE, "recover", "plan", *directory, "-o", "json"])
-        equal(code, 0, errors)
-        (server.directory / "plan.json").write_text(plan)
-        code, _, errors = run([QUORATE, "recover", "apply", *directory,
-                               server.directory / "plan.json"])
-        equal(code, 0, errors)
+        server.recover_alone(1)
         server.start(1)
         wait_finalized(server, [1])
 
