@@ -4,7 +4,6 @@
 import json
 import random
 import re
-import time
 from pathlib import Path
 
 from following import LIMIT_S, Importer, Redis
@@ -13,6 +12,7 @@ from harness import (LONG, Resp, case, contains, equal, expect, http_get, main,
 from migration_tools import new_cluster, send, tool
 from point_in_time import Archive
 from redis_values import FAR
+from refills import refill
 
 MIB = 1 << 20
 ALL_BITS = 1 << 32
@@ -147,11 +147,7 @@ def moving():
                      *PATIENT, nodes=3) as cluster:
         cluster.processes[3].stop()
         bitmaps = {key: fill(cluster.resp(1), ALL_BITS, key) for key in "abc"}
-        for _ in range(8):
-            resp(cluster.resp(1), "SET", "filler", random.randbytes(MIB))
-        time.sleep(1)  # The log is cut ten times a second.
-        late = cluster.start(3)
-        wait_until(lambda: "snapshot_installed group=1" in late.stderr(), LIMIT_S, "a snapshot")
+        refill(cluster, 3, cluster.start)
         cluster.wait_ready()
         expect_bitmap(cluster.resp(3), ALL_BITS, bitmaps["a"], "a", local)
         tool(cluster, "reshard", "default", "--shards", 3, "--force")

@@ -4,7 +4,7 @@ import random
 import signal
 import time
 
-from harness import Resp, encode, wait_until
+from harness import Resp, encode, resp, wait_until
 
 OPTIONS = ["--shards", 1, "--log-keep-bytes", "256K", "--wal-segment-size", "1M"]
 VALUE_SIZE = 20000
@@ -33,8 +33,29 @@ def expect_local(cluster, node, values):
             wait_until(lambda: client.command("GET", key, "LEVEL", "local") == value, LIMIT_S, key)
 
 
+def has_installed(process):
+    return "snapshot_installed group=1" in process.stderr()
+
+
 def wait_installed(process):
-    wait_until(lambda: "snapshot_installed group=1" in process.stderr(), LIMIT_S, "it installs")
+    wait_until(lambda: has_installed(process), LIMIT_S, "it installs")
+
+
+def refill(cluster, node, start, has_snapshot=has_installed):
+    """Has the node miss writes until it needs a snapshot, and returns the last values. The log is
+    cut only after a flush, so a node may still catch up from it."""
+    def attempt():
+        cluster.processes[node].stop()
+        values = fill(cluster.resp(node % cluster.nodes + 1), 12)
+        time.sleep(0.5)  # The log is cut ten times a second.
+        process = start(node)
+        key = next(reversed(values))
+        wait_until(lambda: has_snapshot(process) or (
+            cluster.is_ready(node)
+            and resp(cluster.resp(node), "GET", key, "LEVEL", "local") == values[key]),
+            LIMIT_S, f"node {node} catches up")
+        return has_snapshot(process) and values
+    return wait_until(attempt, LIMIT_S, f"node {node} needs a snapshot")
 
 
 def interrupt_refill(cluster, start, path):
@@ -49,7 +70,7 @@ def interrupt_refill(cluster, start, path):
                                 LIMIT_S, "node 3 catches up")
         while not (path.exists() or caught_up.done()):
             time.sleep(0.001)
-        got_snapshot = not caught_up.done() or "snapshot_installed group=1" in process.stderr()
+        got_snapshot = not caught_up.done() or has_installed(process)
         process.stop(signal.SIGKILL)
         caught_up.result()
     return values if got_snapshot else None

@@ -12,8 +12,8 @@ import released
 from harness import (LONG, QUORATE, Serve, case, contains, equal, expect, free_base_port, http_get,
                      main, note, resp, run, settled, wait_until)
 from peer_proxy import Proxy
-from refills import (LIMIT_S, MEGABYTE, OPTIONS, expect_local, fill, interrupt_refill,
-                     wait_installed)
+from refills import (LIMIT_S, MEGABYTE, OPTIONS, expect_local, fill, has_installed,
+                     interrupt_refill, refill, wait_installed)
 
 
 class Meter(Proxy):
@@ -115,23 +115,15 @@ def mixed():
         cluster.start_released(2)
         cluster.start(3)
         cluster.wait_ready()
-        cluster.processes[3].stop()
-        values = fill(cluster.resp(1), 8)
-        time.sleep(0.5)  # The log is cut ten times a second.
-        wait_installed(cluster.start(3))
-        expect_local(cluster, 3, values)
+        expect_local(cluster, 3, refill(cluster, 3, cluster.start))
 
         cluster.processes[2].stop()
         cluster.start(2)
         cluster.wait_ready()
-        cluster.processes[1].stop()
-        values = fill(cluster.resp(2), 12)
-        time.sleep(0.5)
-        process = cluster.start_released(1)
         staged = cluster.data_directory(1) / "snapshots" / "install"
-        wait_until(lambda: staged.exists() or "snapshot_installed" in process.stderr(), LIMIT_S,
-                   "0.3.0 has the whole snapshot")
-        process.stop(signal.SIGKILL)
+        values = refill(cluster, 1, cluster.start_released,
+                        lambda process: staged.exists() or has_installed(process))
+        cluster.processes[1].stop(signal.SIGKILL)
         process = cluster.start(1)
         expect_local(cluster, 1, values)
         expect(not staged.exists())
