@@ -244,7 +244,9 @@ def check_job(engine, shape, size, job, work):
     if job is backup and shape in RANDOM_FILLS:  # They may leave too few files for a compaction.
         data_size = size * row_size
         factor_max = max(factor_max, sorted_backup_reads_max(work, data_size) / data_size)
-    expect(0 < factor <= factor_max, f"{text}: {work}")
+    # The few rows that deletions leave may all be in the block cache.
+    has_read = work["steps"] > 0 if shape is mostly_deleted_strings else read > 0
+    expect(has_read and factor <= factor_max, f"{text}: {work}")
     if job is reshard and work["expired_holds"] > 0:
         note("a worker was starved for over a second, so the follower's loop has read for itself")
     else:

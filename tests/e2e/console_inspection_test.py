@@ -6,7 +6,7 @@ import base64
 import functools
 import json
 
-from harness import Dev, Resp, case, equal, expect, http_get, main, resp, wait_until
+from harness import Dev, Resp, case, equal, expect, http_get, main, settled, wait_until
 from openapi import Api
 
 API = Api("native")
@@ -42,7 +42,7 @@ def shown(entries):
 
 
 def logged(words, command):
-    resp(cluster().resp(1), *words)
+    settled(cluster().resp(1), *words)
     wait_until(lambda: command in shown(get(SHARD)["raft"]["log"]), 20, f"{command} is logged")
 
 
@@ -129,7 +129,8 @@ def copies():
     equal((values("long")[0], get(COPY + "long")["copy"]["truncated"]), (["x" * 256], True))
     lab("/heal")
     wait_until(lambda: values("n") == [["7"]] * 3, 30, "the counts are merged")
-    equal(len({get(COPY + "shop:s", node)["copy"]["digest"] for node in (1, 2, 3)}), 1)
+    wait_until(lambda: len({get(COPY + "shop:s", n)["copy"]["digest"] for n in (1, 2, 3)}) == 1,
+               30, "the sets are merged")
     get(COPY, wanted=400)
 
 
@@ -137,7 +138,7 @@ def copies():
 def users():
     for user, rules in {"shop": "~shop:* +@read", "writer": "%W~* +@read +@write",
                         "getter": "~* +get", "tenant": "~* +@read keyspace=carts"}.items():
-        resp(cluster().resp(1), "ACL", "SETUSER", user, "on", "nopass", "+info", *rules.split())
+        settled(cluster().resp(1), "ACL", "SETUSER", user, "on", "nopass", "+info", *rules.split())
     for line in ("SET secret 1", "MSET shop:2 2 secret 2", "HSET shop:1 f v"):
         logged(line.split(), line)
     logged(["MSET", "shop:" + "k" * 400, 1, "secret", 3], "MSET shop:" + "k" * 110)

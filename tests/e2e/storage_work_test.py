@@ -108,9 +108,9 @@ def deleted(node, size):
 @linear("leaderless keys that expire at one time")
 def leaderless_deadlines(node, size):
     node.use_leaderless()
+    yield  # The purge may begin before the last write.
     due = now_ms() + 1000 + size // 10
     node.send(("SET", n, 1, "PXAT", due) for n in range(size))
-    yield
     node.send([("SET", "last", 1, "PX", 1)])  # On a slow machine the others may be gone already.
     wait_until(lambda: node.metric("tombstones") == 0, LIMIT_S, "the keys are purged")
 

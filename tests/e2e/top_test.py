@@ -14,7 +14,7 @@ import time
 
 from harness import QUORATE, Dev, Resp, case, contains, equal, expect, main, run
 
-dev = Dev(3, options=["--no-restart"])
+dev = Dev(3, options=["--no-restart", "--", "--prefer-leader-ms", "0"])
 BEGIN, END = "\x1b[?1049h", "\x1b[?1049l"
 CONTROL = re.compile(r"\x1b\[[?\d;]*[a-zA-Z]")
 
