@@ -331,7 +331,10 @@ static bool keep_silent(const struct node *node, struct seating *seating, uint16
         }
     }
     const bool only_gains = count_live(node->links, seating, &all) == wanted->count;
-    const bool is_at_rest = all.count == shard->target.count && !cluster_shard_is_moving(shard);
+    /* A cancelled move that only waits for silent nodes to leave does not hold up the command. */
+    const bool is_at_rest = all.count == shard->target.count &&
+                            cluster_members_same(&shard->replicas, &shard->target) &&
+                            count_live(node->links, seating, &shard->abandoned) == 0;
     *wanted = all;
     return only_gains && (is_at_rest || can_grow(node, seating, index));
 }
