@@ -85,7 +85,7 @@ RULES = [
     Rule("debian-13", "e2e: debian_13_test"),
     Rule("upgrades", "e2e: (upgrade|fixtures)"),
     Rule("migration", "e2e: (migration|follow|import|rdb)", 2),
-    Rule("memory", "e2e: memory_ledger_test"),
+    Rule("memory", "e2e: memory_ledger_test", 5, is_sliced=True),
     Rule("e2e", "e2e: ", 9),
     Rule("image", "dialects: image_test"),
     Rule("random-dialects", "dialects: .*_random_test", 5, Lane.WAITING),

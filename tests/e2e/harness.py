@@ -82,10 +82,10 @@ def report(line):
     print(f"{'' if sys.stdout.isatty() else os.linesep}{line}\n", end="", flush=True)
 
 
-def main():
-    """Runs the cases, prints TAP, exits 1 when one failed."""
+def main(select=list):
+    """Runs the cases that `select` keeps, prints TAP, exits 1 when one failed."""
     wanted = sys.argv[1:]
-    chosen = [entry for entry in _cases if not wanted or any(w in entry[0] for w in wanted)]
+    chosen = select([one for one in _cases if not wanted or any(w in one[0] for w in wanted)])
     failed = 0
     if not os.access(QUORATE, os.X_OK):
         sys.exit(f"{QUORATE} is missing: build it first (make release), or set QUORATE_BIN")

@@ -6,11 +6,15 @@ compactions. They wait for memory, and the node serves others meanwhile.
 """
 import re
 import select
+import sys
 
-from harness import (Error, Resp, Serve, case, contains, encode, equal, expect, http_get, main,
-                     note, wait_until)
+from harness import (ROOT, Error, Resp, Serve, case, contains, encode, equal, expect, http_get,
+                     main, note, wait_until)
 from memory_pressure import Pressure
 from memory_sweep import CALL, COUNTERS, MIB, OPTIONS, Peaks, Sweep, expect_within
+
+sys.path.insert(0, str(ROOT / "scripts"))
+import slices  # noqa: E402
 
 ELEMENT = b"e" * 32000
 # One recipe for each way of holding memory.
@@ -157,4 +161,4 @@ def unread_reply():
 
 
 if __name__ == "__main__":
-    main()
+    main(slices.chosen)
