@@ -15,7 +15,7 @@ import released
 from harness import (LONG, QUORATE, Error, Resp, Serve, case, contains, encode, equal, expect,
                      http_get, main, note, run, settled, wait_until)
 from memory_sweep import (BUDGET, CALL, COUNTERS, MIB, OPTIONS, VALUE, Sweep,
-                          commands_without_recipe, expect_within, memory_of, peak)
+                          commands_without_recipe, expect_within, memory_of)
 
 PATIENT = ("--request-timeout-ms", "100000")
 # Nothing is flushed, so a start applies every entry again.
@@ -55,7 +55,7 @@ def limited_restart(nodes):
     """Starts node 1, and returns a function that kills it and starts it again.
 
     The long run sets RLIMIT_DATA, which also counts the untouched pages of stacks, buffers and
-    Lua's arenas. So that limit is four budgets above an idle node; `peak` checks the budget itself.
+    Lua's arenas. So that limit is four budgets above an idle node; `take_peak` checks the budget.
     """
     env = {"MALLOC_CONF": "retain:false"} if LONG else {}
     start(nodes, 1, env=env)
@@ -127,8 +127,7 @@ def largest_values():
         writer = Sweep(nodes.resp(1))
         for i in range(400):
             writer.must(["SET", f"k{i * 37 % 150}", VALUE])
-        note(f"{peak(nodes, 1) >> 20} MiB")
-        expect_within(nodes, 1, "the writes", BUDGET * 0.85)
+        note(f"{expect_within(nodes, 1, 'the writes', BUDGET * 0.85) >> 20} MiB")
 
 
 @case("a node serves reads of the earlier state while a large COPY is written")

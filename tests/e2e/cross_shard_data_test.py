@@ -2,13 +2,13 @@
 """What a transaction across shards fetches, its time, and the collections that it moves."""
 # takes: 8 s
 # time limit: 600 s
-import pathlib
 import random
 import re
 import time
 
 from harness import (LONG, STEADY_LEADERS, Error, Resp, Serve, case, encode, equal, expect,
                      http_get, main, note, settled, wait_until)
+from memory_sweep import expect_within
 
 # The tags {a} and {b} are in different shards.
 cluster = Serve(1, options=["--shards", 8, *STEADY_LEADERS, "--request-timeout-ms", 30000])
@@ -193,12 +193,6 @@ def transfers():
         equal(client.ok("DBSIZE"), 4 * len(READS))
 
 
-def peak_memory(server, node):
-    status = pathlib.Path(f"/proc/{server.processes[node].pid}/status").read_text()
-    sizes = {name: int(kib) << 10 for name, kib in re.findall(r"(\w+):\s*(\d+) kB", status)}
-    return sizes["VmHWM"] - sizes["RssFile"]
-
-
 @case("a list that is larger than the memory budget moves, also when nodes die", long_only=True)
 def beyond_the_budget():
     budget, mib = 80 << 20, 120
@@ -234,8 +228,8 @@ def beyond_the_budget():
                 expect(client.ok("LPOP", "{c}", 512) == batch(number))
             equal(client.ok("KEYS", "*"), [b"{b}"])
         for node in 1, 2:
-            note(f"node {node} used at most {peak_memory(server, node) >> 20} MiB")
-            expect(peak_memory(server, node) <= budget)
+            size = expect_within(server, node, f"node {node}", budget)
+            note(f"node {node} used at most {size >> 20} MiB")
 
 
 if __name__ == "__main__":

@@ -5,7 +5,7 @@ import contextlib
 from concurrent.futures import ThreadPoolExecutor
 
 from harness import QUORATE, Resp, Serve, case, encode, equal, expect, main, note, run, wait_until
-from memory_sweep import MIB, Sweep, expect_within, peak
+from memory_sweep import MIB, Sweep, expect_within
 
 CLIENTS = 12
 LIMIT_S = 200
@@ -17,9 +17,9 @@ def small_node():
     with Serve(1, ["--memory", "80M", "--shards", 4, "--script-time-ms", 60000,
                    "--request-timeout-ms", 100000]) as nodes:
         nodes.start_all()
+        expect_within(nodes, 1, "the start")
         yield nodes, Sweep(nodes.resp(1))
-        note(f"peak {peak(nodes, 1) >> 20} of 80 MiB")
-        expect_within(nodes, 1, "the crowd")
+        note(f"peak {expect_within(nodes, 1, 'the crowd') >> 20} of 80 MiB")
 
 
 def together(nodes, commands, database=0, may_close=False):

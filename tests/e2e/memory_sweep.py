@@ -121,14 +121,23 @@ def memory_of(nodes, node):
     return {name: int(kib) << 10 for name, kib in re.findall(r"(\w+):\s*(\d+) kB", status)}
 
 
-def peak(nodes, node):
-    """Resident memory without the program's files, which the kernel can drop."""
-    sizes = memory_of(nodes, node)
-    return sizes["VmHWM"] - sizes["RssFile"]
+_mapped_sizes = {}  # Of each process, at the last call of take_peak.
+
+
+def take_peak(nodes, node):
+    """The most resident memory since the last call, without the program's files. The kernel can
+    drop those at any time, so an older high-water mark may include more of them than are left."""
+    process, sizes = nodes.processes[node], memory_of(nodes, node)
+    pathlib.Path(f"/proc/{process.pid}/clear_refs").write_text("5")  # Resets the mark.
+    mapped = max(sizes["RssFile"], _mapped_sizes.get(process, 0))
+    _mapped_sizes[process] = sizes["RssFile"]
+    return sizes["VmHWM"] - mapped
 
 
 def expect_within(nodes, node, what, budget=BUDGET):
-    expect(peak(nodes, node) <= budget, lambda: f"{what}: {peak(nodes, node) >> 20} MiB")
+    size = take_peak(nodes, node)
+    expect(size <= budget, f"{what}: {size >> 20} MiB")
+    return size
 
 
 class Peaks:
@@ -141,13 +150,11 @@ class Peaks:
 
     def record(self, what):
         for node in self.highest:
-            size = peak(self.nodes, node)
+            size = take_peak(self.nodes, node)
             self.highest[node] = max(self.highest[node], size)
             if size > self.budget:
                 self.excesses.append(f"node {node}, {what}: {size >> 20} MiB")
                 note(self.excesses[-1])
-                # This resets the kernel's high-water mark.
-                pathlib.Path(f"/proc/{self.nodes.processes[node].pid}/clear_refs").write_text("5")
 
 
 def recipes():
