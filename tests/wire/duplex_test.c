@@ -166,9 +166,52 @@ TEST(data_frames_arrive_in_order_whatever_the_delays_and_past_the_last_number)
     EXPECT(switches > 1000 && arrived + LANE_COUNT > sent);
 }
 
+static struct frame numbered(uint16_t number)
+{
+    return (struct frame){.from = 2, .to = 1, .flags = FRAME_SHARES, .number = number};
+}
+
+static bool accepts(struct duplex *duplex, uint16_t number)
+{
+    const struct frame frame = numbered(number);
+    return duplex_accept_returned(duplex, true, &frame, 1);
+}
+
+static bool stalls(struct duplex *duplex, uint16_t number, uint64_t connection)
+{
+    const struct frame frame = numbered(number);
+    const bool is_stalled = duplex_detect_stall(duplex, &frame, connection);
+    duplex_note(duplex, &frame, 1);
+    return is_stalled;
+}
+
+TEST(an_overtaken_control_frame_is_dropped_also_past_the_last_number)
+{
+    struct duplex low = {0};
+    EXPECT(accepts(&low, UINT16_MAX));
+    EXPECT(accepts(&low, 1));
+    EXPECT(!stalls(&low, 3, 1));
+    EXPECT(!accepts(&low, 2));
+    EXPECT(accepts(&low, 4));
+}
+
+TEST(two_gaps_on_one_connection_without_a_returned_frame_are_a_stall)
+{
+    struct duplex low = {0};
+    EXPECT(!stalls(&low, 1, 1));
+    EXPECT(!stalls(&low, 3, 1));
+    EXPECT(!stalls(&low, 5, 2));
+    EXPECT(!stalls(&low, 7, 2));
+    EXPECT(accepts(&low, 8));
+    EXPECT(!stalls(&low, 10, 2));
+    EXPECT(stalls(&low, 12, 2));
+}
+
 TEST_MAIN(CASE(a_peer_gets_numbers_only_while_it_shows_that_it_reads_them),
           CASE(late_and_large_writes_take_the_own_connection),
           CASE(a_fault_of_the_own_connection_is_not_hidden),
           CASE(only_control_frames_leave_a_connection_that_has_not_delivered),
           CASE(frames_keep_their_connection_however_many_are_unacknowledged),
-          CASE(data_frames_arrive_in_order_whatever_the_delays_and_past_the_last_number))
+          CASE(data_frames_arrive_in_order_whatever_the_delays_and_past_the_last_number),
+          CASE(an_overtaken_control_frame_is_dropped_also_past_the_last_number),
+          CASE(two_gaps_on_one_connection_without_a_returned_frame_are_a_stall))
