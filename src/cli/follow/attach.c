@@ -141,11 +141,14 @@ int attach_database(struct follower *follower, unsigned database, struct space *
     }
     checkpoint->databases[checkpoint->database_count++] = database;
     result = follower_save(follower);
+    if (result != Q_OK) {
+        return result;
+    }
     int64_t shards = 0;
-    result = result == Q_OK ? target_ask_number(&follower->target, &(*out_space)->reader,
-                                                "Q.HOLDEXPIRY", &shards)
-                            : result;
-    return result == Q_OK ? confirm_hold(follower, *out_space) : result;
+    result = target_ask_number(&follower->target, &(*out_space)->reader, "Q.HOLDEXPIRY", &shards);
+    /* The hold may be set although the command has failed. */
+    const int confirmed = confirm_hold(follower, *out_space);
+    return confirmed != Q_OK ? confirmed : result;
 }
 
 /* ---- links ---- */
