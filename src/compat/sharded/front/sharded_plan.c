@@ -331,7 +331,7 @@ static bool keep_silent(const struct node *node, struct seating *seating, uint16
         }
     }
     const bool only_gains = count_live(node->links, seating, &all) == wanted->count;
-    /* A cancelled move that only waits for silent nodes to leave does not hold up the command. */
+    /* A cancelled move that only waits for silent nodes to leave is no reason to evict. */
     const bool is_at_rest = all.count == shard->target.count &&
                             cluster_members_same(&shard->replicas, &shard->target) &&
                             count_live(node->links, seating, &shard->abandoned) == 0;
