@@ -343,14 +343,16 @@ def concurrent_cut_overs():
             if not is_overtaken.is_set() and is_due(source, request):
                 is_overtaken.set()
                 following.cut_over()
+                has_succeeded.set()
 
-        is_overtaken = threading.Event()
+        is_overtaken, has_succeeded = threading.Event(), threading.Event()
         with Redis() as source:
             source.connection.ok("SET", "k", 1)
             with importer(source) as following:
                 following.catch_up(source)
                 said = relayed_importer(source, run_faster).run(
                     "--cut-over", "--pause-ms", 20000, "--timeout-ms", 20000, code=1)
+                expect(has_succeeded.wait(LIMIT_S), "the faster cut-over has failed")
                 expect(b"client|unpause" not in source.ok("INFO", "commandstats"), said)
                 equal(here(0).ok("Q.RESUMEEXPIRY"), 0)
                 contains(said, "another cut-over has ended the import")

@@ -138,9 +138,8 @@ static int open_keyspaces(struct cut_over *cut_over)
     return result;
 }
 
-/* Has the importer replace a copy that failed a check, for the reason in target.error. False if
- * that could not be recorded, or another cut-over was faster; target.error then keeps the reason.
- */
+/* Has the importer replace a copy that failed a check, and appends the outcome to target.error.
+ * False if that could not be recorded, or another cut-over was faster. */
 static bool reject_copy(struct observer *observer)
 {
     struct target *target = &observer->target;
