@@ -22,8 +22,10 @@ def paste(pairs, directory):
     script = re.sub(r"(?<=\s)build/release/quorate", shlex.quote(QUORATE), script)
     parts = re.split(r"<exit (\d+)>\n", run(["bash", "-c", script], 240, cwd=directory)[1])
     equal(len(parts) // 2, len(pairs), f"commands that ran; then: {parts[-1]}")
+    previous = ""  # curl exits with 0 after an HTTP error, which then shows in the next command.
     for (command, comment), output, code in zip(pairs, parts[::2], parts[1::2]):
         if comment:
-            contains(output, comment, command)
+            contains(output, comment, f"{command}, after {previous[-300:]!r}")
         else:
             equal(code, "0", f"{command}: {output}")
+        previous = output

@@ -79,7 +79,8 @@ static void print_ring_request(const char *line, const char *server, FILE *out)
     (void)fprintf(out, "\n");
 }
 
-/* Prints a write and a read. A token that the user has chosen stays out of the output. */
+/* Prints a write and a read, with retries where a slow second causes a 503. A token that the user
+ * has chosen stays out of the output. */
 static void print_requests(const struct dev_layout *layout,
                            const char *scheme,
                            const char *server,
@@ -103,15 +104,16 @@ static void print_requests(const struct dev_layout *layout,
         break;
     case DEV_PARTITIONED:
         (void)fprintf(out,
-                      "  curl -X PUT -d 'key=greeting&value=hello&causal_payload=' %s/kvs\n"
-                      "  curl '%s/kvs?key=greeting&causal_payload='\n",
+                      "  curl --retry 5 -X PUT -d 'key=greeting&value=hello&causal_payload=' "
+                      "%s/kvs\n"
+                      "  curl --retry 5 '%s/kvs?key=greeting&causal_payload='\n",
                       url, url);
         break;
     case DEV_SHARDED:
         (void)fprintf(out,
-                      "  curl -X PUT -d '{\"value\": \"hello\", \"causal-metadata\": null}' "
-                      "%s/kvs/greeting\n"
-                      "  curl -X GET -d '{\"causal-metadata\": null}' %s/kvs/greeting\n",
+                      "  curl --retry 5 -X PUT "
+                      "-d '{\"value\": \"hello\", \"causal-metadata\": null}' %s/kvs/greeting\n"
+                      "  curl --retry 5 -X GET -d '{\"causal-metadata\": null}' %s/kvs/greeting\n",
                       url, url);
         break;
     case DEV_REPLICAS:
