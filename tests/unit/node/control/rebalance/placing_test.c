@@ -365,9 +365,9 @@ TEST(who_is_kept_votes_all_the_time)
     world_close(&world);
 }
 
-TEST(who_comes_votes_when_it_holds_what_was_committed)
+static void expect_promotion_after_catch_up(void **state_, uint8_t replicas_before)
 {
-    open_world(4, 1, 2);
+    open_world(4, 1, replicas_before);
     write_keys(1, 10, "v");
     const node_id leader = wait_for_leader(1);
     node_id wanted[2] = {leader};
@@ -393,6 +393,12 @@ TEST(who_comes_votes_when_it_holds_what_was_committed)
     EXPECT(wait_in_force(1, wanted, 2));
     expect_keys(wanted[1], 10, "x");
     world_close(&world);
+}
+
+TEST(who_comes_votes_when_it_holds_what_was_committed)
+{
+    expect_promotion_after_catch_up(state_, 2);
+    expect_promotion_after_catch_up(state_, 1); /* No voter leaves, so readiness is not checked. */
 }
 
 /* The fourth node gets no map. */
