@@ -204,7 +204,7 @@ static void on_housekeeping(uv_timer_t *timer)
         server->has_set_aside &&
         removed_data_report(server->config.data_directory, server->node->control);
     storage_watch_reclaim(server);
-    recent_misses_sample(&server->recent_misses, read_counts_of(server->table),
+    recent_misses_sample(&server->recent_misses, read_counts_of(table_stats(server->table)),
                          uv_now(timer->loop));
     certificates_watch(&server->certificates);
     if (front_call_waiting(&server->front) && budget_is_short(&server->client_memory)) {

@@ -62,7 +62,7 @@ static void print_table(const struct server *server, struct buf *out)
     metrics_number(out, "quorate_table_misses_total", "counter", "Rows that RocksDB was asked for.",
                    (double)stats.misses);
     const struct read_counts recent =
-        recent_misses_of(&server->recent_misses, read_counts_of(server->table));
+        recent_misses_of(&server->recent_misses, read_counts_of(stats));
     metrics_number(out, "quorate_recent_table_reads", "gauge",
                    "Rows that were asked of the table in the last five minutes.",
                    (double)recent.reads);

@@ -4,9 +4,8 @@
 
 #define MINUTE_MS 60000
 
-struct read_counts read_counts_of(const struct engine *table)
+struct read_counts read_counts_of(struct table_stats stats)
 {
-    const struct table_stats stats = table_stats(table);
     return (struct read_counts){.reads = stats.hits + stats.misses - stats.put_off,
                                 .misses = stats.capacity_misses};
 }

@@ -115,9 +115,10 @@ static bool mark_damage(const struct server *server, int result, const char *rea
 
 static void pace_store(struct server *server)
 {
+    const struct table_stats stats = table_stats(server->table);
     const struct rocks_foreground foreground = {
-        .reads = read_counts_of(server->table).reads,
-        .written = table_stats(server->table).written,
+        .reads = read_counts_of(stats).reads,
+        .written = stats.written,
         .disk_percent = pacer_disk_percent(node_pacer(server->node->ctx), clock_monotonic_ms())};
     rocks_note_foreground(server->rocks, foreground);
 }

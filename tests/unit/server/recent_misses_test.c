@@ -37,7 +37,7 @@ TEST(a_read_that_waits_for_a_fetch_counts_once)
     table_offer(table, (struct table_offer){table_below_version(table), key, key});
     REQUIRE(engine_get(table, key, &value) == Q_OK);
     engine_value_release(table, &value);
-    EXPECT(read_counts_of(table).reads == 1);
+    EXPECT(read_counts_of(table_stats(table)).reads == 1);
     table->ops->close(table);
     below->ops->close(below);
 }
