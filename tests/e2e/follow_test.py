@@ -279,10 +279,7 @@ def abandoned():
 
 
 def relayed_importer(source, on_request, *flags):
-    relayed = Importer(source.address, cluster, *flags)
-    relay = Relay(cluster.resp(1), on_request)
-    relayed.command[relayed.command.index("--url") + 1] = f"redis://{relay.address}"
-    return relayed
+    return Importer(source.address, cluster, *flags).through(Relay(cluster.resp(1), on_request))
 
 
 @case("a flush of the copy is noticed although the reply to Q.HOLDEXPIRY is lost")
@@ -334,31 +331,6 @@ def outage_during_hold():
             contains(following.run("--cut-over", "--pause-ms", 20000, code=1), "a new snapshot")
             following.says(" from offset ", 2)
             following.cut_over()
-
-
-@case("the slower of two cut-overs leaves the source closed, and expiry running")
-def concurrent_cut_overs():
-    def overtake_when(is_due):
-        def run_faster(request):
-            if not is_overtaken.is_set() and is_due(source, request):
-                is_overtaken.set()
-                following.cut_over()
-                has_succeeded.set()
-
-        is_overtaken, has_succeeded = threading.Event(), threading.Event()
-        with Redis() as source:
-            source.connection.ok("SET", "k", 1)
-            with importer(source) as following:
-                following.catch_up(source)
-                said = relayed_importer(source, run_faster).run(
-                    "--cut-over", "--pause-ms", 20000, "--timeout-ms", 20000, code=1)
-                expect(has_succeeded.wait(LIMIT_S), "the faster cut-over has failed")
-                expect(b"client|unpause" not in source.ok("INFO", "commandstats"), said)
-                equal(here(0).ok("Q.RESUMEEXPIRY"), 0)
-                contains(said, "another cut-over has ended the import")
-
-    overtake_when(lambda source, _: b"client|pause" in source.ok("INFO", "commandstats"))
-    overtake_when(lambda _, request: b"Q.HOLDEXPIRY" in request)
 
 
 @case("an outage of the keyspace before the check for a flush costs no new snapshot")

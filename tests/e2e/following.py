@@ -1,5 +1,6 @@
 """Redis servers, importers and comparisons for the tests of `quorate import redis --follow`."""
 import contextlib
+import copy
 import json
 import select
 import socket
@@ -99,6 +100,13 @@ class Importer:
         self.process.kill()
         if kind is not None:
             print("# " + self.process.stderr()[-2000:].replace("\n", "\n# "))
+
+    def through(self, relay, login=""):
+        """The same commands, with the target behind `relay`."""
+        relayed = copy.copy(self)
+        relayed.command = list(self.command)
+        relayed.command[self.command.index("--url") + 1] = f"redis://{login}{relay.address}"
+        return relayed
 
     def start(self):
         self.starts += 1

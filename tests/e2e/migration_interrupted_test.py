@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 # takes: 15 s
-# time limit: 600 s
+# time limit: 900 s
 """Interrupts the procedure of docs/guide/migrating.md at each step, and then goes each way that the
 guide offers. Every acknowledged write must be on the side that the messages name."""
 import contextlib
@@ -21,7 +21,7 @@ KEYS = ["{a}jobs", "{b}jobs"]
 CUT_OVER = ["--cut-over", "--pause-ms", 20000]
 # The command is killed when it sends a request that matches.
 CUTS = {"pausing": rb"315360000000|\r\n1000000\r\n", "counting": rb"DBSIZE",
-        "closed": rb"Q\.RESUMEEXPIRY", "recorded": rb"DEL __quorate_import__"}
+        "closed": rb"Q\.RESUMEEXPIRY", "recorded": rb"DEL __quorate_import__\r"}
 STEPS = ["checked", "copying", "loading", "following", "comparing", *CUTS, "switched", "exporting"]
 WAYS = ["go_on", "go_back", "give_up"]
 

@@ -2,6 +2,7 @@
 #include "base/err.h"
 #include "base/os/clock.h"
 #include "cli/follow/follower.h"
+#include "cli/follow/lock.h"
 #include "cli/import/import_state.h"
 #include "cli/plural.h"
 
@@ -46,7 +47,8 @@ static int check_keyspace(struct follower *follower, unsigned database)
     int result = ask_keyspace(follower, database, "DBSIZE", &count);
     if (result == Q_OK && count > 0) {
         int64_t markers = 0;
-        result = ask_keyspace(follower, database, "EXISTS " IMPORT_MARKER, &markers);
+        result =
+            ask_keyspace(follower, database, "EXISTS " IMPORT_MARKER " " IMPORT_LOCK_KEY, &markers);
         count -= markers;
     }
     if (result == Q_OK && count > (has_head ? 1 : 0)) {
@@ -98,29 +100,26 @@ int attach_check_target(struct follower *follower)
     return result;
 }
 
-/* Removes a new hold on expiry if a cut-over has ended the import meanwhile. */
-static int confirm_hold(struct follower *follower, struct space *space)
+/* Removes a new hold on expiry if a cut-over has ended the import meanwhile. If the import goes on,
+ * it returns `hold_result`, with the error that belongs to it. */
+static int confirm_hold(struct follower *follower, struct space *space, int hold_result)
 {
+    char reason[TARGET_ERROR_SIZE];
+    memcpy(reason, follower->target.error, sizeof reason);
     const int result = follower_save(follower);
     const enum phase phase = follower->checkpoint.phase;
     if (result == Q_ELOCKED && (phase == PHASE_NONE || phase == PHASE_CLOSED)) {
         int64_t shards = 0;
         (void)target_ask_number(&follower->target, &space->reader, "Q.RESUMEEXPIRY", &shards);
     }
-    return result;
+    return result == Q_OK ? target_fail(&follower->target, hold_result, "%s", reason) : result;
 }
 
 /* Q_ESTALE: the keyspace may have lost its hold on expiry, and keys with it. */
 static int renew_hold(struct follower *follower, struct space *space)
 {
-    int result = target_hold_expiry(&follower->target, &space->reader);
-    if (result != Q_ESTALE) {
-        return result;
-    }
-    char reason[TARGET_ERROR_SIZE];
-    memcpy(reason, follower->target.error, sizeof reason);
-    result = confirm_hold(follower, space);
-    return result == Q_OK ? target_fail(&follower->target, Q_ESTALE, "%s", reason) : result;
+    const int result = target_hold_expiry(&follower->target, &space->reader);
+    return result == Q_ESTALE ? confirm_hold(follower, space, result) : result;
 }
 
 int attach_database(struct follower *follower, unsigned database, struct space **out_space)
@@ -147,8 +146,7 @@ int attach_database(struct follower *follower, unsigned database, struct space *
     int64_t shards = 0;
     result = target_ask_number(&follower->target, &(*out_space)->reader, "Q.HOLDEXPIRY", &shards);
     /* The hold may be set although the command has failed. */
-    const int confirmed = confirm_hold(follower, *out_space);
-    return confirmed != Q_OK ? confirmed : result;
+    return confirm_hold(follower, *out_space, result);
 }
 
 /* ---- links ---- */
@@ -348,6 +346,24 @@ static int flush_keyspace(struct follower *follower, unsigned database)
     return ask_keyspace(follower, database, "FLUSHDB", &count);
 }
 
+/* Waits until a cut-over or comparison has noticed the phase and left, because the flush deletes
+ * their lock. */
+static int await_lock(struct follower *follower)
+{
+    struct import_lock lock = {.target = &follower->target};
+    int result = Q_OK;
+    while (result == Q_OK) {
+        const int tried = import_lock_try(&lock);
+        if (tried != Q_EAGAIN && tried != Q_EBUSY) {
+            break;
+        }
+        follower_receive(follower, IMPORT_LOCK_POLL_MS);
+        result = follower_beat(follower);
+    }
+    import_lock_release(&lock);
+    return result;
+}
+
 /* The first keyspace goes last, because its head lists the others. */
 static int flush_copy(struct follower *follower)
 {
@@ -370,7 +386,8 @@ static int flush_copy(struct follower *follower)
 static int load(struct follower *follower)
 {
     struct checkpoint *checkpoint = &follower->checkpoint;
-    int result = open_streams(follower, NULL);
+    int result = checkpoint->phase != PHASE_NONE ? await_lock(follower) : Q_OK;
+    result = result == Q_OK ? open_streams(follower, NULL) : result;
     result = result == Q_OK && checkpoint->phase != PHASE_NONE ? flush_copy(follower) : result;
     if (result != Q_OK) {
         return result;

@@ -1,9 +1,11 @@
 #include "cli/follow/checkpoint.h"
 
 #include "base/err.h"
-#include "cli/resp_batch.h"
+#include "base/hash.h"
+#include "base/os/clock.h"
 
 #include <stdio.h>
+#include <unistd.h>
 
 #define FORMAT 1
 
@@ -102,6 +104,12 @@ static int take_stored(struct checkpoint *checkpoint, struct target *target)
     return is_sound ? Q_OK : Q_EINVAL;
 }
 
+uint64_t checkpoint_new_owner(void)
+{
+    const uint64_t seed[] = {clock_monotonic_us(), clock_wall_ms(), (uint64_t)getpid()};
+    return hash_bytes(bytes_of(seed, sizeof seed)) >> 12 | 1;
+}
+
 bool checkpoint_owns_key(struct bytes key)
 {
     return bytes_starts_with(key, CHECKPOINT_PREFIX);
@@ -119,20 +127,12 @@ int checkpoint_save(struct checkpoint *checkpoint, struct target *target)
     checkpoint->beat++;
     struct buf text = {0};
     encode(checkpoint, &text);
-    const struct bytes old = buf_bytes(&checkpoint->stored);
-    const struct bytes words[] = {bytes_of_text("SET"), bytes_of_text(CHECKPOINT_HEAD),
-                                  buf_bytes(&text), bytes_of_text(old.size > 0 ? "IFEQ" : "NX"),
-                                  old};
-    struct buf commands = {0};
-    resp_command(&commands, words, old.size > 0 ? 5 : 4);
-    /* The reply of a repeated SET does not tell whether the first one took effect. */
-    buf_append_text(&commands, "GET " CHECKPOINT_HEAD "\r\n");
-    int result = target_ask(target, &target->first, buf_bytes(&commands), 2);
+    int result = target_compare_and_set(target, CHECKPOINT_HEAD, buf_bytes(&checkpoint->stored),
+                                        buf_bytes(&text));
     result = result == Q_OK ? take_stored(checkpoint, target) : result;
-    if (result == Q_OK && !bytes_equal(buf_bytes(&checkpoint->stored), words[2])) {
+    if (result == Q_OK && !bytes_equal(buf_bytes(&checkpoint->stored), buf_bytes(&text))) {
         result = Q_ELOCKED;
     }
-    buf_deinit(&commands);
     buf_deinit(&text);
     return result;
 }

@@ -42,6 +42,8 @@ struct checkpoint {
     struct buf stored; /* The head's value as it was read or written last. */
 };
 
+/* A random number other than 0 that identifies this process. */
+uint64_t checkpoint_new_owner(void);
 /* Whether the key holds an import's state instead of data. */
 bool checkpoint_owns_key(struct bytes key);
 /* Results as of target_ask. Q_EINVAL also for a value that is no head. */

@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/os/clock.h"
 #include "base/os/heap.h"
+#include "cli/follow/lock.h"
 #include "cli/import/redis_traits.h"
 
 #include <poll.h>
@@ -39,9 +40,10 @@ static bool is_replica(const struct closing *closing, const struct closing_serve
 /* Reports the last error of masters_ask. */
 static bool fail_at(struct closing *closing, const struct closing_server *server)
 {
-    return is_replica(closing, server) ? fail(closing, "the replica %s: %s; " SKIP_ADVICE,
-                                              server->link.address, closing->masters->error)
-                                       : fail(closing, "%s", closing->masters->error);
+    return is_replica(closing, server) && !closing->has_lost_lock
+               ? fail(closing, "the replica %s: %s; " SKIP_ADVICE, server->link.address,
+                      closing->masters->error)
+               : fail(closing, "%s", closing->masters->error);
 }
 
 /* ---- commands; results as of masters_ask ---- */
@@ -51,6 +53,12 @@ __attribute__((format(printf, 3, 4))) static int ask(struct closing *closing,
                                                      const char *format,
                                                      ...)
 {
+    closing->has_lost_lock = closing->lock != NULL && import_lock_check(closing->lock) != Q_OK;
+    if (closing->has_lost_lock) {
+        (void)snprintf(closing->masters->error, IMPORT_ERROR_SIZE, "%.*s", IMPORT_ERROR_SIZE - 1,
+                       closing->lock->target->error);
+        return Q_EUNAVAILABLE;
+    }
     char line[100];
     va_list arguments;
     va_start(arguments, format);
@@ -411,7 +419,7 @@ bool closing_undo(struct closing *closing, bool unpauses_masters)
     if (!has_plan) {
         list_masters(closing);
     }
-    for (size_t i = 0; i < closing->count; i++) {
+    for (size_t i = 0; i < closing->count && (is_open || !closing->has_lost_lock); i++) {
         struct closing_server *server = &closing->servers[i];
         is_open = (has_plan || survey(closing, i)) &&
                   reopen_server(closing, server, unpauses_masters || is_replica(closing, server)) &&

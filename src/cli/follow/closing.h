@@ -13,6 +13,8 @@
 
 #define CLOSING_ERROR_SIZE 1100
 
+struct import_lock;
+
 enum closing_method { CLOSING_UNPLANNED, CLOSING_PAUSE, CLOSING_REFUSE };
 
 struct closing_server {
@@ -26,13 +28,15 @@ struct closing_server {
     bool was_refusing;       /* An earlier cut-over has closed it that way. */
 };
 
-/* The caller sets the first two members and zeroes the rest. Functions return false with `error`.
- */
+/* The caller sets the first three members and zeroes the rest. Functions return false with
+ * `error`. */
 struct closing {
-    struct masters *masters; /* Borrowed; found by the caller. */
+    struct masters *masters;  /* Borrowed; found by the caller. */
+    struct import_lock *lock; /* Borrowed. If set, commands are sent only while it is held. */
     bool skips_replicas;
     struct closing_server *servers; /* Owned: the masters in their order, then the replicas. */
     size_t count;
+    bool has_lost_lock; /* The last command was not sent for that reason. */
     char error[CLOSING_ERROR_SIZE];
 };
 

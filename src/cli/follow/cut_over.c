@@ -4,6 +4,7 @@
  * The source is first paused for a limited time, so it reopens by itself if this process dies. The
  * pause becomes permanent only when the target has everything. A source that refuses writes
  * instead (closing.h) stays closed until the command is repeated, or `--reopen` undoes it.
+ * The import's lock (lock.h) keeps other commands from reopening the source meanwhile.
  */
 #include "base/err.h"
 #include "base/os/clock.h"
@@ -24,7 +25,7 @@
 #define LEAVE_MS        500
 #define LEAVE_FORCED_MS 6000
 
-#define OVERTAKEN "another cut-over has ended the import"
+#define LOCK_ADVICE "The source may be closed to writes. Repeat the command"
 
 struct cut_over {
     const struct follow_request *request;
@@ -44,17 +45,6 @@ static int result_of(struct cut_over *cut_over, bool is_done)
     return is_done ? Q_OK
                    : target_fail(&cut_over->observer->target, Q_EUNAVAILABLE, "%s",
                                  cut_over->closing.error);
-}
-
-/* False if a server may still be closed; the user has been told what to do. */
-static bool reopen_source(struct cut_over *cut_over)
-{
-    const bool is_open = closing_undo(&cut_over->closing, true);
-    if (!is_open) {
-        cluster_complain(cut_over->request->client, "--reopen tries again to open the source: %s",
-                         cut_over->closing.error);
-    }
-    return is_open;
 }
 
 /* Waits until the importer is so close behind that the rest fits well into the pause. */
@@ -90,18 +80,19 @@ static int read_write_digest(struct cut_over *cut_over)
     return Q_OK;
 }
 
-/* On success no write can reach the source any more, and the target has all that did. */
+/* On success no write can reach the source any more, and the target has all that did. It shortens
+ * target.timeout_ms, which the caller resets. */
 static int drain_source(struct cut_over *cut_over)
 {
     struct observer *observer = cut_over->observer;
     const uint64_t pause_ms = (uint64_t)cut_over->request->pause_ms;
-    const int timeout_ms = observer->target.first.timeout_ms;
     cut_over->closed_at_ms = clock_monotonic_ms();
     const uint64_t until_ms = cut_over->closed_at_ms + pause_ms;
     int result = result_of(cut_over, closing_begin(&cut_over->closing, pause_ms));
-    observer->target.first.timeout_ms = (int)pause_ms;
+    observer->target.timeout_ms =
+        pause_ms < IMPORT_LOCK_WAIT_MS ? (int)pause_ms : IMPORT_LOCK_WAIT_MS;
     result = result == Q_OK ? observer_catch_up(observer, until_ms) : result;
-    observer->target.first.timeout_ms = timeout_ms;
+    observer->target.timeout_ms = IMPORT_LOCK_WAIT_MS;
     result = result == Q_OK ? result_of(cut_over, closing_complete(&cut_over->closing)) : result;
     result = result == Q_OK ? read_write_digest(cut_over) : result;
     /* The first pause may have ended or been lifted, and let writes in. */
@@ -116,6 +107,10 @@ static int change_phase(struct observer *observer, enum phase phase)
     struct checkpoint *checkpoint = &observer->checkpoint;
     int result = Q_ELOCKED;
     while (result == Q_ELOCKED && checkpoint->phase == PHASE_FOLLOWING) {
+        result = phase == PHASE_CLOSED ? import_lock_check(&observer->lock) : Q_OK;
+        if (result != Q_OK) {
+            return result;
+        }
         checkpoint->phase = phase;
         result = checkpoint_save(checkpoint, &observer->target);
     }
@@ -146,18 +141,11 @@ static bool reject_copy(struct observer *observer)
     char reason[TARGET_ERROR_SIZE];
     memcpy(reason, target->error, sizeof reason);
     const bool is_recorded = change_phase(observer, PHASE_LOADING) == Q_OK;
-    (void)target_fail(target, Q_ESTALE, "%s, %s", reason,
+    (void)target_fail(target, Q_ESTALE, "%s, %s%s", reason,
                       is_recorded ? "so the importer has to load a new snapshot"
-                                  : "and that could not be recorded");
+                                  : "and that could not be recorded: ",
+                      is_recorded ? "" : target->error);
     return is_recorded;
-}
-
-/* Whether another cut-over has finished. A flush also removes the head, so that alone is no proof.
- */
-static bool is_overtaken(struct observer *observer)
-{
-    return observer->checkpoint.phase == PHASE_NONE &&
-           import_state_is_cut_over(&observer->target.first);
 }
 
 /* Removes the hold that a failed check has set, so that the next check fails too. */
@@ -168,8 +156,8 @@ static int undo_hold(struct observer *observer, struct cluster_session *reader)
     memcpy(reason, target->error, sizeof reason);
     int64_t shards = 0;
     const bool is_resumed = target_ask_number(target, reader, "Q.RESUMEEXPIRY", &shards) == Q_OK;
-    if (observer->checkpoint.phase == PHASE_CLOSED || is_overtaken(observer)) {
-        return target_fail(target, Q_ESTALE, OVERTAKEN "%s%s",
+    if (observer->checkpoint.phase == PHASE_CLOSED || observer->checkpoint.phase == PHASE_NONE) {
+        return target_fail(target, Q_ESTALE, "another cut-over or a flush has ended the import%s%s",
                            is_resumed ? "" : "; send Q.RESUMEEXPIRY to keyspace ",
                            is_resumed ? "" : reader->label);
     }
@@ -224,7 +212,8 @@ static int finish(struct cut_over *cut_over)
     }
     for (size_t i = 0; i < lanes->space_count && result == Q_OK; i++) {
         int64_t shards = 0;
-        result = lanes_delete_keys(lanes, &lanes->spaces[i]);
+        result = import_lock_keep(&observer->lock);
+        result = result == Q_OK ? lanes_delete_keys(lanes, &lanes->spaces[i]) : result;
         result = result == Q_OK ? target_ask_number(&observer->target, &lanes->spaces[i].reader,
                                                     "Q.RESUMEEXPIRY", &shards)
                                 : result;
@@ -232,9 +221,15 @@ static int finish(struct cut_over *cut_over)
                                                      cut_over->write_digest)
                                 : result;
     }
-    return result == Q_OK ? target_ask(&observer->target, &observer->target.first,
-                                       bytes_of_text("DEL " CHECKPOINT_HEAD "\r\n"), 1)
-                          : result;
+    /* The head goes last, because no command removes a lock without it. */
+    int64_t count = 0;
+    struct target *target = &observer->target;
+    result = result == Q_OK
+                 ? target_ask_number(target, &target->first, "DEL " IMPORT_LOCK_KEY, &count)
+                 : result;
+    return result == Q_OK
+               ? target_ask_number(target, &target->first, "DEL " CHECKPOINT_HEAD, &count)
+               : result;
 }
 
 /* ---- the command ---- */
@@ -246,17 +241,36 @@ static enum cli_exit fail(const struct cut_over *cut_over, const char *consequen
     return CLI_ERROR;
 }
 
+static enum cli_exit fail_and_reopen(struct cut_over *cut_over)
+{
+    const struct cluster_client *client = cut_over->request->client;
+    char reason[TARGET_ERROR_SIZE];
+    memcpy(reason, cut_over->observer->target.error, sizeof reason);
+    const bool is_open = closing_undo(&cut_over->closing, true);
+    if (!is_open) {
+        cluster_complain(client,
+                         "the source was not reopened: %s. Use --reopen, unless another cut-over "
+                         "is running or has succeeded",
+                         cut_over->closing.error);
+    }
+    cluster_complain(client, "%s. The cut-over has failed, and the source %s", reason,
+                     is_open ? "takes writes again" : "may still be closed to writes");
+    return CLI_ERROR;
+}
+
 static enum cli_exit close_source(struct cut_over *cut_over)
 {
     int result = await_small_lag(cut_over);
     result = result == Q_OK ? check_holds(cut_over) : result;
     result = result == Q_OK ? await_small_lag(cut_over) : result;
     result = result == Q_OK ? result_of(cut_over, closing_plan(&cut_over->closing)) : result;
+    result = result == Q_OK ? import_lock_renew(&cut_over->observer->lock) : result;
     if (result != Q_OK) {
         return fail(cut_over, "The source was not paused by this command");
     }
     result = drain_source(cut_over);
     result = result == Q_OK ? check_copy(cut_over) : result;
+    cut_over->observer->target.timeout_ms = 0;
     result = result == Q_OK ? change_phase(cut_over->observer, PHASE_CLOSED) : result;
     if (result == Q_OK) {
         return CLI_OK;
@@ -264,15 +278,7 @@ static enum cli_exit close_source(struct cut_over *cut_over)
     if (cut_over->observer->checkpoint.phase == PHASE_CLOSED) { /* The write is in doubt. */
         return fail(cut_over, "The source stays closed to writes. Repeat the command");
     }
-    if (is_overtaken(cut_over->observer)) {
-        cluster_complain(cut_over->request->client,
-                         OVERTAKEN ". The source stays closed to writes");
-        return CLI_ERROR;
-    }
-    return fail(cut_over,
-                reopen_source(cut_over)
-                    ? "The cut-over has failed, and the source takes writes again"
-                    : "The cut-over has failed, and the source may still be closed to writes");
+    return fail_and_reopen(cut_over);
 }
 
 /* The importer has left, so the source must not have taken a write since it was first closed. */
@@ -372,7 +378,7 @@ static void report(const struct cut_over *cut_over)
 static enum cli_exit run(struct cut_over *cut_over)
 {
     struct observer *observer = cut_over->observer;
-    if (checkpoint_load(&observer->checkpoint, &observer->target) != Q_OK) {
+    if (observer_lock(observer) != Q_OK) {
         return fail(cut_over, "Nothing was done");
     }
     const enum phase phase = observer->checkpoint.phase;
@@ -385,8 +391,11 @@ static enum cli_exit run(struct cut_over *cut_over)
     }
     if (phase == PHASE_CLOSED && !cut_over->request->is_forced &&
         close_source_again(cut_over) != Q_OK) {
-        return fail(cut_over, "Quorate may lack changes. --force finishes the cut-over anyway; "
-                              "--reopen and FLUSHDB in each keyspace give the move up");
+        return fail(cut_over,
+                    cut_over->closing.has_lost_lock
+                        ? LOCK_ADVICE
+                        : "Quorate may lack changes. --force finishes the cut-over anyway; "
+                          "--reopen and FLUSHDB in each keyspace give the move up");
     }
     if (phase == PHASE_FOLLOWING && cut_over->request->is_forced) {
         if (change_phase(observer, PHASE_CLOSED) != Q_OK) {
@@ -394,6 +403,10 @@ static enum cli_exit run(struct cut_over *cut_over)
         }
     } else if (phase != PHASE_CLOSED && close_source(cut_over) != CLI_OK) {
         return CLI_ERROR;
+    }
+    /* Another holder of the lock could have reopened the source before the phase was recorded. */
+    if (import_lock_check(&observer->lock) != Q_OK) {
+        return fail(cut_over, LOCK_ADVICE);
     }
     if (finish(cut_over) != Q_OK) {
         return fail(cut_over, cut_over->closed_at_ms == 0
@@ -412,6 +425,7 @@ enum cli_exit cut_over_run(const struct follow_request *request)
     cut_over->lanes.target = &cut_over->observer->target;
     cut_over->lanes.checkpoint = &cut_over->observer->checkpoint;
     cut_over->closing.masters = &cut_over->observer->masters;
+    cut_over->closing.lock = &cut_over->observer->lock;
     cut_over->closing.skips_replicas = request->skips_replicas;
     cut_over->left_out = json_array();
     const enum cli_exit code = run(cut_over);

@@ -1,7 +1,6 @@
 #include "cli/follow/follow.h"
 
 #include "base/err.h"
-#include "base/hash.h"
 #include "base/os/clock.h"
 #include "base/os/heap.h"
 #include "cli/follow/follower.h"
@@ -438,9 +437,8 @@ static enum cli_exit step_down(struct follower *follower)
 enum cli_exit follow_run(const struct follow_request *request)
 {
     struct follower *follower = heap_alloc(sizeof *follower);
-    const uint64_t seed[] = {clock_monotonic_us(), clock_wall_ms(), (uint64_t)getpid()};
     follower->request = request;
-    follower->owner = hash_bytes(bytes_of(seed, sizeof seed)) >> 12 | 1;
+    follower->owner = checkpoint_new_owner();
     follower->masters.options = request->source;
     follower->lanes.target = &follower->target;
     follower->lanes.checkpoint = &follower->checkpoint;

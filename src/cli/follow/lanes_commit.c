@@ -2,6 +2,7 @@
 #include "base/err.h"
 #include "base/os/clock.h"
 #include "cli/follow/lanes_private.h"
+#include "cli/follow/lock.h"
 
 /* A batch doubles while it is committed within this time, and halves when it fails. */
 #define BATCH_QUICK_MS 500
@@ -19,6 +20,7 @@ struct attempt {
     bool is_active;     /* False once it has to wait for another wave, or is done. */
     bool has_advanced;
     uint64_t sent_at_ms;
+    char lock[IMPORT_LOCK_VALUE_SIZE]; /* The value that a flush must restore; empty = none. */
 };
 
 static const struct lane_unit *unit_at(const struct lane *lane, size_t index)
@@ -109,6 +111,17 @@ static void describe(const struct resp_reply_item *error, char out[IMPORT_ERROR_
 
 /* ---- watching the lane's key ---- */
 
+/* Whether one of the waiting units before `end` flushes the keyspace of the head and the lock. */
+static bool removes_head(const struct attempt *attempt, size_t end)
+{
+    const struct lane *lane = attempt->lane;
+    bool flushes = false;
+    for (size_t i = lane->done; i < end && attempt->lanes->has_flush; i++) {
+        flushes = flushes || unit_at(lane, i)->flushes;
+    }
+    return flushes && strcmp(lane->space->reader.label, attempt->lanes->target->first.label) == 0;
+}
+
 static void send_watch(struct attempt *attempt)
 {
     struct cluster_session *reader = attempt->reader;
@@ -122,9 +135,13 @@ static void send_watch(struct attempt *attempt)
     char key[LANE_TEXT_SIZE];
     struct buf commands = {0};
     (void)lane_key(attempt->lanes, attempt->lane, key);
-    buf_append_format(&commands, "UNWATCH\r\nSELECT %s\r\nWATCH %s\r\nGET %s\r\n",
-                      attempt->lane->space->reader.label, key, key);
-    send_commands(attempt, &commands, 4);
+    const bool reads_lock = removes_head(attempt, unit_count(attempt->lane));
+    buf_append_format(&commands, "UNWATCH\r\nSELECT %s\r\n", attempt->lane->space->reader.label);
+    if (reads_lock) {
+        buf_append_text(&commands, "WATCH " IMPORT_LOCK_KEY "\r\nGET " IMPORT_LOCK_KEY "\r\n");
+    }
+    buf_append_format(&commands, "WATCH %s\r\nGET %s\r\n", key, key);
+    send_commands(attempt, &commands, reads_lock ? 6 : 4);
 }
 
 /* The key has the offset from before the transaction, or that of an earlier attempt. */
@@ -141,6 +158,13 @@ static int read_watch(struct attempt *attempt)
         }
         if (!attempt->is_active) {
             return Q_OK;
+        }
+        /* Before the last reply, only the lock's value is a bulk string. */
+        if (reply != NULL && reply->items[0].type == RESP_TYPE_BULK &&
+            i + 1 < attempt->reply_count) {
+            (void)snprintf(attempt->lock, sizeof attempt->lock, "%.*s",
+                           (int)reply->items[0].bytes.size,
+                           (const char *)reply->items[0].bytes.data);
         }
     }
     char text[LANE_TEXT_SIZE];
@@ -162,16 +186,6 @@ static int read_watch(struct attempt *attempt)
 
 /* ---- the transaction ---- */
 
-static bool removes_head(const struct attempt *attempt)
-{
-    const struct lane *lane = attempt->lane;
-    bool flushes = false;
-    for (size_t i = lane->done; i < lane->sent; i++) {
-        flushes = flushes || unit_at(lane, i)->flushes;
-    }
-    return flushes && strcmp(lane->space->reader.label, attempt->lanes->target->first.label) == 0;
-}
-
 static void send_transaction(struct attempt *attempt)
 {
     struct lane *lane = attempt->lane;
@@ -186,7 +200,10 @@ static void send_transaction(struct attempt *attempt)
                                  value_at(lane, unit_at(lane, lane->sent - 1)->offset, value)};
     const struct bytes head[] = {bytes_of_text("SET"), bytes_of_text(CHECKPOINT_HEAD),
                                  buf_bytes(&attempt->lanes->checkpoint->stored)};
-    const bool restores_head = removes_head(attempt);
+    const struct bytes lock[] = {bytes_of_text("SET"), bytes_of_text(IMPORT_LOCK_KEY),
+                                 bytes_of_text(attempt->lock)};
+    const bool restores_head = removes_head(attempt, lane->sent);
+    const bool restores_lock = restores_head && attempt->lock[0] != '\0';
     struct buf commands = {0};
     buf_append_text(&commands, "MULTI\r\n");
     buf_append(&commands, command_bytes(lane, from, to));
@@ -194,8 +211,11 @@ static void send_transaction(struct attempt *attempt)
     if (restores_head) {
         resp_command(&commands, head, 3);
     }
+    if (restores_lock) {
+        resp_command(&commands, lock, 3);
+    }
     buf_append_text(&commands, "EXEC\r\n");
-    send_commands(attempt, &commands, to - from + 3 + restores_head);
+    send_commands(attempt, &commands, to - from + 3 + restores_head + restores_lock);
 }
 
 /* `index` counts the commands of the transaction; one beyond them blames no command. */
@@ -301,7 +321,7 @@ static int read_transaction(struct attempt *attempt)
             return judge_error(attempt, i > 0 ? i - 1 : attempt->reply_count);
         }
     }
-    /* Nil: an earlier attempt has landed meanwhile. The next wave reads the key. */
+    /* Nil: an earlier attempt has landed, or the lock has changed. The next wave reads both. */
     return reply != NULL && reply->items[0].type == RESP_TYPE_ARRAY ? judge_replies(attempt, reply)
                                                                     : Q_OK;
 }

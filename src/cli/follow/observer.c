@@ -15,15 +15,34 @@ struct observer *observer_new(const struct cluster_client *client,
     struct observer *observer = heap_alloc(sizeof *observer);
     target_init(&observer->target, client, keyspace);
     observer->masters.options = source;
+    observer->lock.target = &observer->target;
     return observer;
 }
 
 void observer_free(struct observer *observer)
 {
+    import_lock_release(&observer->lock);
     masters_close(&observer->masters);
     buf_deinit(&observer->checkpoint.stored);
     target_deinit(&observer->target);
     heap_free(observer);
+}
+
+int observer_lock(struct observer *observer)
+{
+    struct checkpoint *checkpoint = &observer->checkpoint;
+    for (;;) {
+        int result = checkpoint_load(checkpoint, &observer->target);
+        if (result != Q_OK || checkpoint->phase == PHASE_NONE ||
+            checkpoint->phase == PHASE_LOADING) {
+            return result;
+        }
+        result = import_lock_try(&observer->lock);
+        if (result != Q_EAGAIN) {
+            return result == Q_OK ? checkpoint_load(checkpoint, &observer->target) : result;
+        }
+        (void)poll(NULL, 0, IMPORT_LOCK_POLL_MS);
+    }
 }
 
 static int load_following(struct observer *observer)
@@ -31,7 +50,7 @@ static int load_following(struct observer *observer)
     const int result = checkpoint_load(&observer->checkpoint, &observer->target);
     const enum phase phase = observer->checkpoint.phase;
     if (result != Q_OK || phase == PHASE_FOLLOWING) {
-        return result;
+        return result == Q_OK ? import_lock_keep(&observer->lock) : result;
     }
     return target_fail(&observer->target, Q_ENOTFOUND,
                        phase == PHASE_LOADING
@@ -114,13 +133,11 @@ int observer_pause(struct observer *observer, uint64_t pause_ms)
     return Q_OK;
 }
 
-bool observer_unpause(struct observer *observer)
+void observer_unpause(struct observer *observer)
 {
     struct masters *masters = &observer->masters;
     const struct bytes words[] = {bytes_of_text("CLIENT"), bytes_of_text("UNPAUSE")};
-    bool is_lifted = true;
-    for (size_t i = 0; i < masters->count; i++) {
-        is_lifted = masters_ask(masters, &masters->items[i], words, 2) == Q_OK && is_lifted;
+    for (size_t i = 0; i < masters->count && import_lock_check(&observer->lock) == Q_OK; i++) {
+        (void)masters_ask(masters, &masters->items[i], words, 2); /* The pause also runs out. */
     }
-    return is_lifted;
 }

@@ -57,8 +57,11 @@ int target_ask(struct target *target,
                size_t count)
 {
     struct asking asking = {.target = target, .keyspace = reader->label};
+    const int usual_ms = reader->timeout_ms;
     for (;;) {
+        reader->timeout_ms = target->timeout_ms > 0 ? target->timeout_ms : usual_ms;
         const int result = cluster_session_ask(reader, commands, count, note_error, &asking);
+        reader->timeout_ms = usual_ms;
         if (result == Q_OK) {
             return asking.result;
         }
@@ -76,12 +79,29 @@ int target_ask_number(struct target *target,
                       const char *command,
                       int64_t *out_number)
 {
-    char line[64];
+    char line[128];
     (void)snprintf(line, sizeof line, "%s\r\n", command);
     const int result = target_ask(target, reader, bytes_of_text(line), 1);
     if (result == Q_OK) {
         *out_number = reader->connection->items[0].number;
     }
+    return result;
+}
+
+int target_compare_and_set(struct target *target,
+                           const char *key,
+                           struct bytes old,
+                           struct bytes value)
+{
+    const struct bytes set[] = {bytes_of_text("SET"), bytes_of_text(key), value,
+                                bytes_of_text(old.size > 0 ? "IFEQ" : "NX"), old};
+    const struct bytes get[] = {bytes_of_text("GET"), bytes_of_text(key)};
+    struct buf commands = {0};
+    resp_command(&commands, set, old.size > 0 ? 5 : 4);
+    /* The reply of a repeated SET does not tell whether the first one took effect. */
+    resp_command(&commands, get, 2);
+    const int result = target_ask(target, &target->first, buf_bytes(&commands), 2);
+    buf_deinit(&commands);
     return result;
 }
 

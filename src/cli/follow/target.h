@@ -14,6 +14,7 @@ struct target {
      * commands fail after client->timeout_ms. Otherwise they are repeated without end. */
     void (*wait)(void *context);
     void *context;
+    int timeout_ms; /* Replaces the timeout of every reader in target_ask; 0 = it does not. */
     char error[TARGET_ERROR_SIZE];
 };
 
@@ -33,6 +34,12 @@ int target_ask_number(struct target *target,
                       struct cluster_session *reader,
                       const char *command,
                       int64_t *out_number);
+/* Sets a key of the first keyspace if its value is `old`, or if it is absent and `old` is empty.
+ * The last reply is the key's value afterwards. Results as of target_ask. */
+int target_compare_and_set(struct target *target,
+                           const char *key,
+                           struct bytes old,
+                           struct bytes value);
 /* Stops expiry in a keyspace. Q_OK: every shard had the hold already. Q_ESTALE: one had none, so it
  * was flushed, or added before cluster version 5; or an attempt with an unknown outcome may have
  * hidden that. Other results as of target_ask. */
