@@ -50,25 +50,10 @@ class Orchestrated:
         wait_until(lambda: text in self.processes[node].stderr(), LIMIT_S, f"{node} logs {text}")
 
     def plan(self, node, *flags, timeout_ms=60000):
-        return run([QUORATE, "recover", "plan", "--data-dir", str(self.data_directory(node)),
-                    "-o", "json", "--timeout-ms", str(timeout_ms), *flags], LIMIT_S)
+        return self.run_recover("plan", node, "-o", "json", "--timeout-ms", timeout_ms, *flags)
 
     def recover(self, node, *flags):
-        """Returns the messages of the plan."""
-        code, out, notes = self.plan(node, *flags)
-        if "about to install a snapshot" in notes:  # A replica was moving to it when it stopped.
-            self.start(node)
-            self.wait_log(node, "event=serving")
-            self.processes[node].stop()
-            code, out, notes = self.plan(node, *flags)
-        equal(code, 0, notes)
-        path = self.directory / "plan.json"
-        path.write_text(out)
-        code, _, err = run([QUORATE, "recover", "apply", "--data-dir",
-                            str(self.data_directory(node)), "--timeout-ms", "60000", *flags,
-                            str(path)], LIMIT_S)
-        equal(code, 0, err)
-        return notes
+        return self.recover_alone(node, "--timeout-ms", 60000, *flags)
 
 
 class Nodes(Orchestrated, Serve):
@@ -215,9 +200,8 @@ def second_recovery():
         nodes.recover(1)
         nodes.start(1)
         nodes.wait_ready([1])
-        apply = [QUORATE, "recover", "apply", "--data-dir", nodes.data_directory(2), "--timeout-ms",
-                 "60000", path]
-        for code, _, err in (nodes.plan(2), run(apply, LIMIT_S)):
+        for code, _, err in (nodes.plan(2),
+                             nodes.run_recover("apply", 2, "--timeout-ms", 60000, path)):
             equal(code, 1, err)
             contains(err, "may have been recovered already")
 

@@ -36,6 +36,7 @@ random.seed(SEED)
 
 READY_LIMIT_S = 30
 STOP_LIMIT_S = 15
+RECOVER_LIMIT_S = 120
 DEFAULT_SHARDS = "default-shards"
 IO_LIMIT_S = 10
 PR_SET_PDEATHSIG = 1
@@ -657,20 +658,25 @@ class Serve(Ports):
                 return self.is_ready(node)
             wait_until(ready, READY_LIMIT_S, f"node {node} is ready")
 
-    def recover_alone(self, node):
-        """Runs `quorate recover` on a stopped node, as the only survivor."""
-        directory, path = ["--data-dir", self.data_directory(node)], self.directory / "plan.json"
-        command = [QUORATE, "recover", "plan", *directory, "-o", "json"]
-        code, plan, errors = run(command)
-        if "about to install a snapshot" in errors:
-            self.start(node)
-            wait_until(lambda: self.has_started(node), READY_LIMIT_S, "the snapshot is installed")
-            self.processes[node].stop()
-            code, plan, errors = run(command)
-        equal(code, 0, errors)
+    def run_recover(self, step, node, *words):
+        return run([QUORATE, "recover", step, "--data-dir", self.data_directory(node), *words],
+                   RECOVER_LIMIT_S)
+
+    def recover_alone(self, node, *flags):
+        """Recovers a stopped node as the only survivor. Returns the messages of the plan."""
+        code, plan, notes = self.run_recover("plan", node, "-o", "json", *flags)
+        if "about to install a snapshot" in notes:
+            process = self.start(node)
+            wait_until(lambda: "event=serving" in process.stderr(), RECOVER_LIMIT_S,
+                       "the snapshot is installed")
+            process.stop()
+            code, plan, notes = self.run_recover("plan", node, "-o", "json", *flags)
+        equal(code, 0, notes)
+        path = self.directory / "plan.json"
         path.write_text(plan)
-        code, _, errors = run([QUORATE, "recover", "apply", *directory, path])
+        code, _, errors = self.run_recover("apply", node, *flags, path)
         equal(code, 0, errors)
+        return notes
 
     def role_changes(self):
         """How often the nodes have logged a new Raft role or leader, in any group. If this is the

@@ -41,14 +41,19 @@ def wait_installed(process):
     wait_until(lambda: has_installed(process), LIMIT_S, "it installs")
 
 
+def miss_writes(cluster, node, start):
+    """Stops the node, writes, and starts it again. Returns its new process and the values."""
+    cluster.processes[node].stop()
+    values = fill(cluster.resp(node % cluster.nodes + 1), 12)
+    time.sleep(0.5)  # The log is cut ten times a second.
+    return start(node), values
+
+
 def refill(cluster, node, start, has_snapshot=has_installed):
     """Has the node miss writes until it needs a snapshot, and returns the last values. The log is
     cut only after a flush, so a node may still catch up from it."""
     def attempt():
-        cluster.processes[node].stop()
-        values = fill(cluster.resp(node % cluster.nodes + 1), 12)
-        time.sleep(0.5)  # The log is cut ten times a second.
-        process = start(node)
+        process, values = miss_writes(cluster, node, start)
         key = next(reversed(values))
         wait_until(lambda: has_snapshot(process) or (
             cluster.is_ready(node)
@@ -61,10 +66,7 @@ def refill(cluster, node, start, has_snapshot=has_installed):
 def interrupt_refill(cluster, start, path):
     """Kills node 3 when a snapshot has created `path`, which exists only for a moment. Returns the
     values that the node has missed, or None if the log still had them."""
-    cluster.processes[3].stop()
-    values = fill(cluster.resp(1), 12)
-    time.sleep(0.5)  # The log is cut ten times a second.
-    process = start(3)
+    process, values = miss_writes(cluster, 3, start)
     with concurrent.futures.ThreadPoolExecutor() as pool:
         caught_up = pool.submit(wait_until, lambda: not process.is_running() or cluster.is_ready(3),
                                 LIMIT_S, "node 3 catches up")
