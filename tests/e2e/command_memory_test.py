@@ -15,7 +15,7 @@ import released
 from harness import (LONG, QUORATE, Error, Resp, Serve, case, contains, encode, equal, expect,
                      http_get, main, note, run, settled, wait_until)
 from memory_sweep import (BUDGET, CALL, COUNTERS, MIB, OPTIONS, VALUE, Sweep,
-                          commands_without_recipe, expect_within, memory_of)
+                          commands_without_recipe, expect_within)
 
 PATIENT = ("--request-timeout-ms", "100000")
 # Nothing is flushed, so a start applies every entry again.
@@ -59,7 +59,7 @@ def limited_restart(nodes):
     """
     env = {"MALLOC_CONF": "retain:false"} if LONG else {}
     start(nodes, 1, env=env)
-    limit = memory_of(nodes, 1)["VmData"] + 4 * BUDGET
+    limit = nodes.processes[1].memory()["VmData"] + 4 * BUDGET
 
     def restart():
         nodes.processes[1].kill()

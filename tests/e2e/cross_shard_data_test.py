@@ -207,7 +207,6 @@ def beyond_the_budget():
 
     with Serve(3, options=["--shards", 8, "--memory", budget]) as server:
         server.start_all()
-        expect_within(server, 1, "the start", budget)
         with Resp(server.resp(1), 300) as client:
             for number in range(mib):
                 client.ok("RPUSH", "{a}", *batch(number))
@@ -216,7 +215,6 @@ def beyond_the_budget():
                 server.processes[2].kill()
             server.start(2)
             server.wait_ready()
-            expect_within(server, 2, "the restart", budget)
             equal([settled(server.resp(1), "EXISTS", key) for key in ("{a}", "{b}")], [1, 0])
             began = time.monotonic()
             client.ok("RENAME", "{a}", "{b}")

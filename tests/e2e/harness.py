@@ -184,6 +184,7 @@ class Process:
         self.out_path = pathlib.Path(directory) / f"{name}.stdout"
         self.err_path = pathlib.Path(directory) / f"{name}.stderr"
         self.more_logs = []  # Of processes that this one starts.
+        self.mapped_size = None  # RssFile when it was first ready, or at the last `take_peak`.
         environment = {key: value for key, value in os.environ.items()
                        if not key.startswith("QUORATE_")}
         environment.update(env or {})
@@ -203,6 +204,11 @@ class Process:
 
     def logs(self):
         return [self.err_path, *self.more_logs]
+
+    def memory(self):
+        """The sizes in /proc/PID/status, in bytes. A process that has ended has none."""
+        status = pathlib.Path(f"/proc/{self.pid}/status").read_text() if self.is_running() else ""
+        return {name: int(kib) << 10 for name, kib in re.findall(r"(\w+):\s*(\d+) kB", status)}
 
     def is_running(self):
         return self.child.poll() is None
@@ -657,6 +663,8 @@ class Serve(Ports):
                        lambda: f"node {node} ended: {process.stderr()[-3000:]}")
                 return self.is_ready(node)
             wait_until(ready, READY_LIMIT_S, f"node {node} is ready")
+            if process.mapped_size is None:
+                process.mapped_size = process.memory().get("RssFile")
 
     def run_recover(self, step, node, *words):
         return run([QUORATE, "recover", step, "--data-dir", self.data_directory(node), *words],

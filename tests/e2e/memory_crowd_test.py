@@ -17,7 +17,6 @@ def small_node():
     with Serve(1, ["--memory", "80M", "--shards", 4, "--script-time-ms", 60000,
                    "--request-timeout-ms", 100000]) as nodes:
         nodes.start_all()
-        expect_within(nodes, 1, "the start")
         yield nodes, Sweep(nodes.resp(1))
         note(f"peak {expect_within(nodes, 1, 'the crowd') >> 20} of 80 MiB")
 

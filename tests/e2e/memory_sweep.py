@@ -116,21 +116,14 @@ q.restore @to SET @value*4; !flushdb
 EXPECTED = re.compile("TOOBIG|script-memory|not allowed|inside MULTI|evicted|leaderless|sibling")
 
 
-def memory_of(nodes, node):
-    status = pathlib.Path(f"/proc/{nodes.processes[node].pid}/status").read_text()
-    return {name: int(kib) << 10 for name, kib in re.findall(r"(\w+):\s*(\d+) kB", status)}
-
-
-_mapped_sizes = {}  # Of each process, at the last call of take_peak.
-
-
 def take_peak(nodes, node):
     """The most resident memory since the last call, without the program's files. The kernel can
     drop those at any time, so an older high-water mark may include more of them than are left."""
-    process, sizes = nodes.processes[node], memory_of(nodes, node)
+    process = nodes.processes[node]
+    sizes = process.memory()
     pathlib.Path(f"/proc/{process.pid}/clear_refs").write_text("5")  # Resets the mark.
-    mapped = max(sizes["RssFile"], _mapped_sizes.get(process, 0))
-    _mapped_sizes[process] = sizes["RssFile"]
+    mapped = max(sizes["RssFile"], process.mapped_size)
+    process.mapped_size = sizes["RssFile"]
     return sizes["VmHWM"] - mapped
 
 

@@ -6,16 +6,14 @@
 The cases under load also judge resident memory; tests/dialects/image_test.py has a real limit.
 """
 import json
-import pathlib
 import re
 import signal
 
 from harness import (QUORATE, Serve, case, contains, equal, expect, free_base_port, http_get,
                      main, note, run, wait_until)
+from memory_sweep import BUDGET, MIB, expect_within
 from mixed_writes import MixedWrites
 
-MIB = 1 << 20
-BUDGET = 80 * MIB
 LOG_MAX = 9 * MIB
 PATIENT = ("--request-timeout-ms", "100000")
 # Nothing is flushed or compacted.
@@ -27,18 +25,10 @@ def metric(nodes, node, name):
     return float(re.search(rf"^{name} (\S+)$", text, re.M).group(1))
 
 
-def status_bytes(nodes, node, name):
-    status = pathlib.Path(f"/proc/{nodes.processes[node].pid}/status").read_text()
-    return int(re.search(rf"{name}:\s*(\d+)", status).group(1)) << 10
-
-
-def expect_within_budget(nodes, node, mapped_at_start, budget=BUDGET):
-    """The peak includes the pages of program files, which the kernel may have dropped since."""
-    equal(metric(nodes, node, "quorate_memory_budget_bytes"), budget)
-    peak = status_bytes(nodes, node, "VmHWM")
-    mapped = max(mapped_at_start, status_bytes(nodes, node, "RssFile"))
-    note(f"node {node}: peak {peak >> 20} MiB, of which {mapped >> 20} MiB are program files")
-    expect(peak - mapped <= budget, "the peak is above the budget")
+def expect_within_budget(nodes, node):
+    equal(metric(nodes, node, "quorate_memory_budget_bytes"), BUDGET)
+    peak = expect_within(nodes, node, f"node {node}")
+    note(f"node {node}: peak {peak >> 20} MiB")
 
 
 def create_leaderless(nodes):
@@ -112,13 +102,12 @@ def smaller_budget():
         loads[1].interrupt(nodes.processes[1].kill)
         for is_first in (True, False):
             restart(nodes, 1, shards="4", memory="80M")
-            mapped = status_bytes(nodes, 1, "RssFile")
             loaded = re.findall(r"loaded_bytes=(\d+)", nodes.processes[1].stderr())
             expect(loaded or not is_first, "the log was not compacted at the start")
             expect(all(int(size) <= LOG_MAX for size in loaded), f"loaded: {loaded}")
             for load in loads:
                 load.verify()
-            expect_within_budget(nodes, 1, mapped)
+            expect_within_budget(nodes, 1)
             nodes.processes[1].kill()
 
 
@@ -129,7 +118,6 @@ def follower():
         nodes.start_all()
         create_leaderless(nodes)
         loads = [MixedWrites(nodes.resp(1), keyspace) for keyspace in (0, 1)]
-        mapped = status_bytes(nodes, 1, "RssFile")
         nodes.processes[3].send_signal(signal.SIGSTOP)
         for load in loads:
             load.write(100 * MIB)
@@ -138,12 +126,12 @@ def follower():
         nodes.processes[3].send_signal(signal.SIGCONT)
         for load in loads:
             load.write(30 * MIB)
-        expect_within_budget(nodes, 1, mapped)
+        expect_within_budget(nodes, 1)
         nodes.processes[1].kill()
         for load in loads:
             load.verify(nodes.resp(3))
         for node in (2, 3):
-            expect_within_budget(nodes, node, mapped)
+            expect_within_budget(nodes, node)
 
 
 if __name__ == "__main__":
