@@ -11,7 +11,7 @@ from model import campaign
 sys.path.insert(0, str(ROOT / "scripts"))
 import slices  # noqa: E402
 
-campaign.add_cases(slices.chosen(list(campaign.LONG_SEEDS)))
+campaign.add_cases(campaign.LONG_SEEDS)
 
 if __name__ == "__main__":
-    main()
+    main(slices.chosen)
