@@ -12,6 +12,7 @@ from harness import case, equal, expect, main, note, wait_until
 from storage_work import DAY_MS, GROWTH_MAX, LIMIT_S, SIZE, counted_node, steps_of
 
 FIELDS = 50
+KEYS_PER_DELETE = 5000
 
 
 def measure(workload, size):
@@ -127,8 +128,11 @@ def leaderless_renewed(node, size):
 
 @linear("SCAN and RANDOMKEY after nearly all keys were deleted")
 def scans_after_deletions(node, size):
+    """A flush may fall between any two commands. A DEL of KEYS_PER_DELETE keys leaves runs of
+    deleted rows above GAP_ROWS_MIN (store/gaps.h); every scan would cross shorter ones again."""
     node.send(("SET", n, 1) for n in range(size))
-    node.send(("DEL", n) for n in range(2, size))
+    node.send(("DEL", *range(start, min(start + KEYS_PER_DELETE, size)))
+              for start in range(2, size, KEYS_PER_DELETE))
     yield
     node.send([("SCAN", 0), ("RANDOMKEY",)] * (size // 100))
 
