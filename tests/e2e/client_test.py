@@ -354,13 +354,15 @@ def missing():
 
 @case("one descriptor tells an event loop all there is to do, time-outs included")
 def event_loop():
-    with handle() as db, handle(timeout_ms=300) as lost:
+    leader = leader_of("loop")
+    # `lost` knows only the paused node, so it times out whichever node leads by then.
+    with handle() as db, handle(leader, timeout_ms=300) as lost:
         answers = []
-        for each in (db, lost):
-            equal(each.send(("GET", "loop"), lambda *answer: answers.append(answer)), lib.OK)
-        pid = dev.pid_of(leader_of("loop"))
+        pid = dev.pid_of(leader)
         os.kill(pid, signal.SIGSTOP)
         try:
+            for each in (db, lost):
+                equal(each.send(("GET", "loop"), lambda *answer: answers.append(answer)), lib.OK)
             began = time.monotonic()
             turns = 0
             while len(answers) < 2 and time.monotonic() < began + 10:
