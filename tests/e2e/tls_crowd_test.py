@@ -53,11 +53,15 @@ def with_password(authority):
     return [*authority.flags("node"), "--admin-password-file", password]
 
 
-def answered(crowd):
-    poll = select.poll()
-    for client in crowd:
-        poll.register(client.socket, select.POLLIN)
-    return len(poll.poll(0))
+def answer_order(poll, count):
+    """Waits for the first input of `count` sockets. epoll lists them in the order in which they
+    became readable, however late this process runs."""
+    order = []
+    while len(order) < count:
+        events = poll.poll(120)
+        expect(events, f"only {len(order)} of {count} clients were answered")
+        order += [descriptor for descriptor, _ in events]
+    return order
 
 
 @case("a request and a handshake under way are served before a crowd, which is then answered")
@@ -66,12 +70,14 @@ def crowd_waits():
     settings = context(authority.ca)
     with TlsServe(1, settings, [*authority.flags("node"), "--tls-mode", "optional"]) as node:
         node.start_all()
-        with TlsResp(node.resp(1), settings) as connected:
+        with TlsResp(node.resp(1), settings) as connected, select.epoll() as poll:
             crowd = [Handshake(node.resp(1), settings) for _ in range(CROWD)]
             wait_until(lambda: connected.ok("CLIENT", "LIST").count(b"\n") > CROWD, 60, "accepts")
             begun = Handshake(node.resp(1), settings)
             begun.send()
             begun.prepare_ping()
+            for client in (*crowd, begun, connected):
+                poll.register(client.socket, select.EPOLLIN | select.EPOLLONESHOT)
             node.processes[1].send_signal(signal.SIGSTOP)
             try:
                 for client in (*crowd, begun):
@@ -79,9 +85,10 @@ def crowd_waits():
                 connected.send(encode("PING"))
             finally:
                 node.processes[1].send_signal(signal.SIGCONT)
+            order = answer_order(poll, CROWD + 2)
             equal(connected.read(), "PONG")
             equal(begun.complete(begun.tls.read), b"+PONG\r\n")
-            count = answered(crowd)
+            count = max(order.index(client.socket.fileno()) for client in (begun, connected)) - 1
             note(f"{count} of {CROWD} handshakes were answered by then")
             expect(count < CROWD, "both have waited for the whole crowd")
         last = crowd.pop()
