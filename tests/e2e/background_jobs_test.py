@@ -363,7 +363,8 @@ def register_placement(placement, before, after):
     @case(f"leaderless, {placement}: a reshard from {before} to {after} shards reads little",
           long_only=placement != "rendezvous")
     def check():
-        with Serve(1, OPTIONS) as serve:
+        # Each step reads its first block again. At a lower pace, timing decides their number.
+        with Serve(1, [*OPTIONS, "--reshard-pace", 100]) as serve:
             shard = Shard(serve, "leaderless", ("--placement", placement, "--shards", before))
             shard.send(strings(SIZE))
             shard.restart()
