@@ -2,9 +2,12 @@
 # takes: 25 s
 """Which restarts drop a subscriber, and what a dropped one receives."""
 import contextlib
+import json
+import re
 
 from harness import (QUORATE, Resp, Serve, case, contains, encode, equal, http_get, main, resp, run,
                      settled, wait_until)
+from settling import wait_settled
 
 KEYS = [f"key{number}" for number in range(12)]
 PUBLISH = "redis.call('PUBLISH', ARGV[1], KEYS[1])"
@@ -24,9 +27,24 @@ def subscribe(cluster):
     return subscriber
 
 
-def write_keys(cluster):
+def write_keys(cluster, value=1):
     for key in KEYS:
-        wait_until(lambda key=key: resp(cluster.resp(1), "SET", key, 1) == "OK", 60, "a write")
+        wait_until(lambda: resp(cluster.resp(1), "SET", key, value) == "OK", 60, "a write")
+
+
+def wait_polling(cluster):
+    """Waits until node 1 polls every shard for messages. Its next request may still ask for the
+    shard's position, and a message before that answer would drop the subscribers."""
+    def request_counts():
+        page = http_get(cluster.http(1), "/metrics")[2].decode()
+        counts = dict(re.findall(r'quorate_shard_requests_total{shard="(\d+)"} (\d+)', page))
+        return [int(counts[str(shard["id"])]) for shard in shards]
+
+    write_keys(cluster)
+    shards = json.loads(http_get(cluster.http(1), "/v1/cluster")[2])["shards"]
+    before = request_counts()
+    wait_until(lambda: all(now >= then + 2 for now, then in zip(request_counts(), before)), 60,
+               "node 1 polls every shard for its subscriber")
 
 
 def publish_in_scripts(cluster, channel):
@@ -47,9 +65,11 @@ def silent_shards():
         code, _, errors = run([QUORATE, "reshard", "default", "--force", "--shards", "5",
                                "--http", f"127.0.0.1:{cluster.http(1)}"], 120)
         equal(code, 0, errors)
+        wait_settled(cluster)
         cluster.processes[3].stop()
         with subscribe(cluster) as subscriber:
             cluster.start(3)
+            wait_polling(cluster)
             expect_to_stay(cluster, subscriber)
 
 
@@ -71,7 +91,10 @@ def staggered_start():
         write_keys(cluster)
         with subscribe(cluster) as subscriber:
             expect_to_stay(cluster, subscriber)
-        write_keys(cluster)
+        write_keys(cluster, "last")
+        for key in KEYS:  # The subscriber may have got the messages from other replicas.
+            wait_until(lambda: resp(cluster.resp(1), "GET", key, "LEVEL", "local") == b"last", 60,
+                       "node 1 has applied the messages")
         for node in (1, 2, 3):
             cluster.processes[node].stop()
         cluster.start(1)
@@ -79,6 +102,7 @@ def staggered_start():
         with subscribe(cluster) as subscriber:
             cluster.start(2)
             cluster.start(3)
+            wait_polling(cluster)
             expect_to_stay(cluster, subscriber)
 
 
