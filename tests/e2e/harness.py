@@ -184,7 +184,7 @@ class Process:
         self.out_path = pathlib.Path(directory) / f"{name}.stdout"
         self.err_path = pathlib.Path(directory) / f"{name}.stderr"
         self.more_logs = []  # Of processes that this one starts.
-        self.mapped_size = None  # RssFile when it was first ready, or at the last `take_peak`.
+        self.mapped_size = 0  # RssFile when it was first ready, or at the last `take_peak`.
         environment = {key: value for key, value in os.environ.items()
                        if not key.startswith("QUORATE_")}
         environment.update(env or {})
@@ -663,8 +663,8 @@ class Serve(Ports):
                        lambda: f"node {node} ended: {process.stderr()[-3000:]}")
                 return self.is_ready(node)
             wait_until(ready, READY_LIMIT_S, f"node {node} is ready")
-            if process.mapped_size is None:
-                process.mapped_size = process.memory().get("RssFile")
+            if not process.mapped_size:
+                process.mapped_size = process.memory().get("RssFile", 0)
 
     def run_recover(self, step, node, *words):
         return run([QUORATE, "recover", step, "--data-dir", self.data_directory(node), *words],
