@@ -35,6 +35,22 @@ static void copy_text(const struct resp_reply_item *item, char *out, size_t size
     (void)snprintf(out, size, "%.*s", (int)item->bytes.size, (const char *)item->bytes.data);
 }
 
+/* The limit of the next wait for the node. */
+static int wait_ms(const struct cluster_session *session)
+{
+    if (session->deadline_ms == 0) {
+        return session->timeout_ms;
+    }
+    const uint64_t now_ms = clock_monotonic_ms();
+    const uint64_t left_ms = session->deadline_ms > now_ms ? session->deadline_ms - now_ms : 1;
+    return left_ms < (uint64_t)session->timeout_ms ? (int)left_ms : session->timeout_ms;
+}
+
+static bool is_overdue(const struct cluster_session *session)
+{
+    return session->deadline_ms != 0 && clock_monotonic_ms() >= session->deadline_ms;
+}
+
 /* ---- connecting ---- */
 
 /* `second` and `third` may be NULL. Results as of resp_connection_prepare. */
@@ -46,8 +62,8 @@ static int prepare(struct cluster_session *session,
     const struct bytes words[] = {bytes_of_text(name), bytes_of_text(second != NULL ? second : ""),
                                   bytes_of_text(third != NULL ? third : "")};
     return resp_connection_prepare(session->connection, words,
-                                   (size_t)1 + (second != NULL) + (third != NULL),
-                                   session->timeout_ms, session->error, sizeof session->error);
+                                   (size_t)1 + (second != NULL) + (third != NULL), wait_ms(session),
+                                   session->error, sizeof session->error);
 }
 
 /* The reply to Q.IDENTITY has the cluster id, the node's address, and those of the others. */
@@ -104,14 +120,14 @@ static int negotiate_options(struct cluster_session *session)
 static int connect_to_node(struct cluster_session *session)
 {
     struct resp_connection *connection = NULL;
-    int result = resp_connection_open(session->locator->address, NULL, session->timeout_ms,
+    int result = resp_connection_open(session->locator->address, NULL, wait_ms(session),
                                       &connection, session->error, sizeof session->error);
     session->connection = connection;
     session->move_count = session->locator->move_count;
     session->is_refused = false;
     result = result == Q_OK ? identify(session) : result; /* Even SELECT can create a keyspace. */
     if (result == Q_OK) {
-        result = resp_connection_select(connection, session->label, session->timeout_ms,
+        result = resp_connection_select(connection, session->label, wait_ms(session),
                                         session->error, sizeof session->error);
     }
     if (result == Q_OK && session->level[0] != '\0') {
@@ -170,12 +186,12 @@ static int after_transfer(struct cluster_session *session, int result)
 int cluster_session_send(struct cluster_session *session, struct bytes commands)
 {
     return after_transfer(session,
-                          resp_connection_send(session->connection, commands, session->timeout_ms));
+                          resp_connection_send(session->connection, commands, wait_ms(session)));
 }
 
 int cluster_session_next(struct cluster_session *session)
 {
-    return after_transfer(session, resp_connection_next(session->connection, session->timeout_ms));
+    return after_transfer(session, resp_connection_next(session->connection, wait_ms(session)));
 }
 
 int cluster_session_ask(struct cluster_session *session,
@@ -204,7 +220,7 @@ int cluster_session_ask(struct cluster_session *session,
         }
         session->doubt_count += is_open && result != Q_OK;
         result = is_answered ? result : Q_EUNAVAILABLE;
-    } while (result != Q_OK && !session->is_refused && retry_again(&retry));
+    } while (result != Q_OK && !session->is_refused && !is_overdue(session) && retry_again(&retry));
     return result;
 }
 

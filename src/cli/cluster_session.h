@@ -18,6 +18,7 @@ struct cluster_session {
     char label[128];         /* The keyspace's number or name, for SELECT and messages. */
     char level[24];          /* Empty: the keyspace's own. */
     int timeout_ms;          /* Without any progress. */
+    uint64_t deadline_ms;    /* Ends cluster_session_ask, on the monotonic clock; 0 = none. */
     bool learns_members;     /* It may move to nodes that the user did not list. */
     bool negotiates_options; /* It turns trailing options off, if its first node can. */
     int max_idle_ms;         /* For CLIENT MAX-IDLE: below timeout_ms; 0 = none. */

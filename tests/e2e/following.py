@@ -101,11 +101,12 @@ class Importer:
         if kind is not None:
             print("# " + self.process.stderr()[-2000:].replace("\n", "\n# "))
 
-    def through(self, relay, login=""):
-        """The same commands, with the target behind `relay`."""
+    def through(self, *relays, login=""):
+        """The same commands, with the target behind `relays`."""
         relayed = copy.copy(self)
         relayed.command = list(self.command)
-        relayed.command[self.command.index("--url") + 1] = f"redis://{login}{relay.address}"
+        nodes = ",".join(relay.address for relay in relays)
+        relayed.command[self.command.index("--url") + 1] = f"redis://{login}{nodes}"
         return relayed
 
     def start(self):

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-# takes: 80 s
+# takes: 90 s
 # time limit: 600 s
 """Cut-overs and comparisons that run at the same time: none reopens what another has closed."""
 import contextlib
@@ -132,7 +132,7 @@ def comparison_alone():
         with migration() as (source, port, importer):
             send(port, f"ACL SETUSER checker on >secret ~* +@all {rights}")
             relay = Relay(port, changing_key(source, port))
-            said = importer.through(relay, "checker:secret@").run(*COMPARE, "-o", "plain", code=1)
+            said = importer.through(relay, login="checker:secret@").run(*COMPARE, "-o", "plain", code=1)
             contains(said, "key\tdifferent\tk")
             equal(has_run(source, b"client|unpause"), may_lock, said)
             equal(resp(port, "EXISTS", LOCK), 0)
@@ -155,16 +155,31 @@ def holder_is_alive():
 
 @case("a cut-over that loses the cluster reopens the source")
 def cluster_is_lost():
-    def fail_from_count(request):
+    def hold_from_count(request):
         if is_lost.is_set() or counts_copy(request):
             is_lost.set()
-            raise ConnectionResetError
+            has_ended.wait(LIMIT_S)
 
-    is_lost = threading.Event()
+    is_lost, has_ended = threading.Event(), threading.Event()
     with migration() as (source, port, importer):
-        said = importer.through(Relay(port, fail_from_count)).run(*CUT_OVER, code=1)
+        nodes = [Relay(port, hold_from_count) for _ in range(3)]
+        said = importer.through(*nodes).run(*CUT_OVER, code=1)
+        has_ended.set()
         contains(said, "the source takes writes again")
         source.ok("SET", "k", 2)
+
+
+@case("the importer deletes a copy only when the lock is free")
+def new_snapshot_waits():
+    with migration() as (source, port, importer):
+        send(port, "DEL k")
+        rejecting = Stalled(importer, port, CUT_OVER, lambda request: b"DELIFEQ" in request)
+        importer.says("waiting for the lock")
+        equal(resp(port, "EXISTS", LOCK), 1)
+        contains(rejecting.finish(1), "the source takes writes again")
+        importer.says(" from offset ", 2)
+        importer.cut_over()
+        equal(resp(port, "KEYS", "*"), [b"k"])
 
 
 @case("a value that is no lock is named")

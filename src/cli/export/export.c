@@ -9,7 +9,7 @@
 #include "cli/backup/backup_folder.h"
 #include "cli/backup/backup_target.h"
 #include "cli/export/export_guard.h"
-#include "cli/follow/checkpoint.h"
+#include "cli/follow/lock.h"
 #include "cli/import/import_source.h"
 #include "cli/plural.h"
 #include "wire/rdb/file.h"
@@ -237,7 +237,7 @@ static int take_record(void *context, const struct record *record)
                       (double)exporting->bytes / (double)exporting->total_bytes, exporting->bytes);
     }
     if (record->kind == RECORD_STRING && checkpoint_owns_key(record->key)) {
-        exporting->has_import_keys = true;
+        exporting->has_import_keys |= !bytes_equal(record->key, bytes_of_text(IMPORT_LOCK_KEY));
         return Q_OK;
     }
     walk->err = value_encoder_take(&exporting->encoder, record);

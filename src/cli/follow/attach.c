@@ -352,10 +352,13 @@ static int await_lock(struct follower *follower)
 {
     struct import_lock lock = {.target = &follower->target};
     int result = Q_OK;
-    while (result == Q_OK) {
+    for (bool is_first = true; result == Q_OK; is_first = false) {
         const int tried = import_lock_try(&lock);
         if (tried != Q_EAGAIN && tried != Q_EBUSY) {
             break;
+        }
+        if (is_first) {
+            follower_say(follower, "waiting for the lock of a cut-over or comparison");
         }
         follower_receive(follower, IMPORT_LOCK_POLL_MS);
         result = follower_beat(follower);

@@ -40,7 +40,7 @@ static bool is_replica(const struct closing *closing, const struct closing_serve
 /* Reports the last error of masters_ask. */
 static bool fail_at(struct closing *closing, const struct closing_server *server)
 {
-    return is_replica(closing, server) && !closing->has_lost_lock
+    return is_replica(closing, server) && !closing->lacks_lease
                ? fail(closing, "the replica %s: %s; " SKIP_ADVICE, server->link.address,
                       closing->masters->error)
                : fail(closing, "%s", closing->masters->error);
@@ -53,8 +53,8 @@ __attribute__((format(printf, 3, 4))) static int ask(struct closing *closing,
                                                      const char *format,
                                                      ...)
 {
-    closing->has_lost_lock = closing->lock != NULL && import_lock_check(closing->lock) != Q_OK;
-    if (closing->has_lost_lock) {
+    closing->lacks_lease = closing->lock != NULL && import_lock_check(closing->lock) != Q_OK;
+    if (closing->lacks_lease) {
         (void)snprintf(closing->masters->error, IMPORT_ERROR_SIZE, "%.*s", IMPORT_ERROR_SIZE - 1,
                        closing->lock->target->error);
         return Q_EUNAVAILABLE;
@@ -419,7 +419,7 @@ bool closing_undo(struct closing *closing, bool unpauses_masters)
     if (!has_plan) {
         list_masters(closing);
     }
-    for (size_t i = 0; i < closing->count && (is_open || !closing->has_lost_lock); i++) {
+    for (size_t i = 0; i < closing->count && (is_open || !closing->lacks_lease); i++) {
         struct closing_server *server = &closing->servers[i];
         is_open = (has_plan || survey(closing, i)) &&
                   reopen_server(closing, server, unpauses_masters || is_replica(closing, server)) &&

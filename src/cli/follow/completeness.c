@@ -33,6 +33,7 @@ static struct bytes fields_of(struct bytes info, const char *keyspace)
 /* Only INFO counts expiring keys. It omits keyspaces without a number and may be stale; then all
  * keys count as lasting. *is_settled is cleared if INFO is stale. */
 static int count_copy(struct lanes *lanes,
+                      struct import_lock *lock,
                       struct redis_counts counts[DATABASES_MAX],
                       bool *is_settled)
 {
@@ -40,7 +41,10 @@ static int count_copy(struct lanes *lanes,
     int64_t own[DATABASES_MAX] = {0};
     int result = Q_OK;
     for (size_t i = 0; i < lanes->space_count && result == Q_OK; i++) {
-        result = lanes_count_data(lanes, &lanes->spaces[i], &counts[i].keys, &own[i]);
+        result = import_lock_keep(lock);
+        result = result == Q_OK
+                     ? lanes_count_data(lanes, &lanes->spaces[i], &counts[i].keys, &own[i])
+                     : result;
     }
     result = result == Q_OK
                  ? target_ask(target, &target->first, bytes_of_text("INFO keyspaces\r\n"), 1)
@@ -99,7 +103,7 @@ int completeness_check_counts(struct observer *observer, struct lanes *lanes, js
         is_settled = true;
         memset(wanted, 0, sizeof wanted);
         /* The copy is counted first, because a closed source can only shrink. */
-        result = count_copy(lanes, copied, &is_settled);
+        result = count_copy(lanes, &observer->lock, copied, &is_settled);
         result = result == Q_OK ? count_source(observer, lanes, left_out, wanted) : result;
         for (size_t i = 0; i < lanes->space_count; i++) {
             is_settled &= copied[i].lasting >= wanted[i].lasting;

@@ -80,8 +80,8 @@ static int read_write_digest(struct cut_over *cut_over)
     return Q_OK;
 }
 
-/* On success no write can reach the source any more, and the target has all that did. It shortens
- * target.timeout_ms, which the caller resets. */
+/* On success no write can reach the source any more, and the target has all that did. It sets
+ * target.limit_ms, which the caller resets. */
 static int drain_source(struct cut_over *cut_over)
 {
     struct observer *observer = cut_over->observer;
@@ -89,10 +89,10 @@ static int drain_source(struct cut_over *cut_over)
     cut_over->closed_at_ms = clock_monotonic_ms();
     const uint64_t until_ms = cut_over->closed_at_ms + pause_ms;
     int result = result_of(cut_over, closing_begin(&cut_over->closing, pause_ms));
-    observer->target.timeout_ms =
+    observer->target.limit_ms =
         pause_ms < IMPORT_LOCK_WAIT_MS ? (int)pause_ms : IMPORT_LOCK_WAIT_MS;
     result = result == Q_OK ? observer_catch_up(observer, until_ms) : result;
-    observer->target.timeout_ms = IMPORT_LOCK_WAIT_MS;
+    observer->target.limit_ms = IMPORT_LOCK_WAIT_MS;
     result = result == Q_OK ? result_of(cut_over, closing_complete(&cut_over->closing)) : result;
     result = result == Q_OK ? read_write_digest(cut_over) : result;
     /* The first pause may have ended or been lifted, and let writes in. */
@@ -212,8 +212,7 @@ static int finish(struct cut_over *cut_over)
     }
     for (size_t i = 0; i < lanes->space_count && result == Q_OK; i++) {
         int64_t shards = 0;
-        result = import_lock_keep(&observer->lock);
-        result = result == Q_OK ? lanes_delete_keys(lanes, &lanes->spaces[i]) : result;
+        result = lanes_delete_keys(lanes, &lanes->spaces[i]);
         result = result == Q_OK ? target_ask_number(&observer->target, &lanes->spaces[i].reader,
                                                     "Q.RESUMEEXPIRY", &shards)
                                 : result;
@@ -270,7 +269,7 @@ static enum cli_exit close_source(struct cut_over *cut_over)
     }
     result = drain_source(cut_over);
     result = result == Q_OK ? check_copy(cut_over) : result;
-    cut_over->observer->target.timeout_ms = 0;
+    cut_over->observer->target.limit_ms = 0;
     result = result == Q_OK ? change_phase(cut_over->observer, PHASE_CLOSED) : result;
     if (result == Q_OK) {
         return CLI_OK;
@@ -378,7 +377,11 @@ static void report(const struct cut_over *cut_over)
 static enum cli_exit run(struct cut_over *cut_over)
 {
     struct observer *observer = cut_over->observer;
-    if (observer_lock(observer) != Q_OK) {
+    /* Forcing an interrupted cut-over leaves the source alone, and must work on a full disk. */
+    const int result = checkpoint_load(&observer->checkpoint, &observer->target);
+    const bool needs_lock =
+        !cut_over->request->is_forced || observer->checkpoint.phase != PHASE_CLOSED;
+    if (result != Q_OK || (needs_lock && observer_lock(observer) != Q_OK)) {
         return fail(cut_over, "Nothing was done");
     }
     const enum phase phase = observer->checkpoint.phase;
@@ -392,7 +395,7 @@ static enum cli_exit run(struct cut_over *cut_over)
     if (phase == PHASE_CLOSED && !cut_over->request->is_forced &&
         close_source_again(cut_over) != Q_OK) {
         return fail(cut_over,
-                    cut_over->closing.has_lost_lock
+                    cut_over->closing.lacks_lease
                         ? LOCK_ADVICE
                         : "Quorate may lack changes. --force finishes the cut-over anyway; "
                           "--reopen and FLUSHDB in each keyspace give the move up");
@@ -405,7 +408,7 @@ static enum cli_exit run(struct cut_over *cut_over)
         return CLI_ERROR;
     }
     /* Another holder of the lock could have reopened the source before the phase was recorded. */
-    if (import_lock_check(&observer->lock) != Q_OK) {
+    if (needs_lock && import_lock_check(&observer->lock) != Q_OK) {
         return fail(cut_over, LOCK_ADVICE);
     }
     if (finish(cut_over) != Q_OK) {

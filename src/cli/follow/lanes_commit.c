@@ -111,12 +111,19 @@ static void describe(const struct resp_reply_item *error, char out[IMPORT_ERROR_
 
 /* ---- watching the lane's key ---- */
 
-/* Whether one of the waiting units before `end` flushes the keyspace of the head and the lock. */
-static bool removes_head(const struct attempt *attempt, size_t end)
+/* The end of the units in the lane's next transaction. */
+static size_t batch_end(const struct lane *lane)
+{
+    const size_t end = lane->done + lane->batch_count;
+    return end < unit_count(lane) ? end : unit_count(lane);
+}
+
+/* Whether the next transaction flushes the keyspace of the head and the lock. */
+static bool removes_head(const struct attempt *attempt)
 {
     const struct lane *lane = attempt->lane;
     bool flushes = false;
-    for (size_t i = lane->done; i < end && attempt->lanes->has_flush; i++) {
+    for (size_t i = lane->done; i < batch_end(lane); i++) {
         flushes = flushes || unit_at(lane, i)->flushes;
     }
     return flushes && strcmp(lane->space->reader.label, attempt->lanes->target->first.label) == 0;
@@ -135,7 +142,7 @@ static void send_watch(struct attempt *attempt)
     char key[LANE_TEXT_SIZE];
     struct buf commands = {0};
     (void)lane_key(attempt->lanes, attempt->lane, key);
-    const bool reads_lock = removes_head(attempt, unit_count(attempt->lane));
+    const bool reads_lock = removes_head(attempt);
     buf_append_format(&commands, "UNWATCH\r\nSELECT %s\r\n", attempt->lane->space->reader.label);
     if (reads_lock) {
         buf_append_text(&commands, "WATCH " IMPORT_LOCK_KEY "\r\nGET " IMPORT_LOCK_KEY "\r\n");
@@ -189,8 +196,7 @@ static int read_watch(struct attempt *attempt)
 static void send_transaction(struct attempt *attempt)
 {
     struct lane *lane = attempt->lane;
-    const size_t end = lane->done + lane->batch_count;
-    lane->sent = end < unit_count(lane) ? end : unit_count(lane);
+    lane->sent = batch_end(lane);
     attempt->sent_at_ms = clock_monotonic_ms();
     const size_t from = commands_before(lane, lane->done);
     const size_t to = commands_before(lane, lane->sent);
@@ -202,7 +208,7 @@ static void send_transaction(struct attempt *attempt)
                                  buf_bytes(&attempt->lanes->checkpoint->stored)};
     const struct bytes lock[] = {bytes_of_text("SET"), bytes_of_text(IMPORT_LOCK_KEY),
                                  bytes_of_text(attempt->lock)};
-    const bool restores_head = removes_head(attempt, lane->sent);
+    const bool restores_head = removes_head(attempt);
     const bool restores_lock = restores_head && attempt->lock[0] != '\0';
     struct buf commands = {0};
     buf_append_text(&commands, "MULTI\r\n");
@@ -322,8 +328,11 @@ static int read_transaction(struct attempt *attempt)
         }
     }
     /* Nil: an earlier attempt has landed, or the lock has changed. The next wave reads both. */
-    return reply != NULL && reply->items[0].type == RESP_TYPE_ARRAY ? judge_replies(attempt, reply)
-                                                                    : Q_OK;
+    if (reply == NULL || reply->items[0].type != RESP_TYPE_ARRAY) {
+        (void)halve_batch(attempt->lane);
+        return Q_OK;
+    }
+    return judge_replies(attempt, reply);
 }
 
 /* ---- waves ---- */

@@ -6,9 +6,9 @@
 #include <stdio.h>
 
 #define RENEW_MS 1000
-#define LEASE_MS 8000
+#define LEASE_MS 10000
 /* The time beyond the lease lets the holder's last command reach the source. */
-#define TAKE_OVER_MS 10000
+#define TAKE_OVER_MS 12000
 /* The longest wait to delete the key, because the target may be down. */
 #define RELEASE_MS 2000
 /* A renewal is repeated if it was slow, or an earlier one took effect unnoticed. */
@@ -126,9 +126,9 @@ void import_lock_release(struct import_lock *lock)
         struct buf command = {0};
         resp_command(&command, words, 3);
         /* If this fails, the next holder takes the lock over. */
-        target->timeout_ms = RELEASE_MS;
+        target->limit_ms = RELEASE_MS;
         (void)target_ask(target, &target->first, buf_bytes(&command), 1);
-        target->timeout_ms = 0;
+        target->limit_ms = 0;
         buf_deinit(&command);
     }
     *lock = (struct import_lock){.target = target};

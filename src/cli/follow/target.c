@@ -1,6 +1,7 @@
 #include "cli/follow/target.h"
 
 #include "base/err.h"
+#include "base/os/clock.h"
 
 #include <stdarg.h>
 
@@ -57,11 +58,11 @@ int target_ask(struct target *target,
                size_t count)
 {
     struct asking asking = {.target = target, .keyspace = reader->label};
-    const int usual_ms = reader->timeout_ms;
     for (;;) {
-        reader->timeout_ms = target->timeout_ms > 0 ? target->timeout_ms : usual_ms;
+        reader->deadline_ms =
+            target->limit_ms > 0 ? clock_monotonic_ms() + (uint64_t)target->limit_ms : 0;
         const int result = cluster_session_ask(reader, commands, count, note_error, &asking);
-        reader->timeout_ms = usual_ms;
+        reader->deadline_ms = 0;
         if (result == Q_OK) {
             return asking.result;
         }

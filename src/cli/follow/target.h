@@ -14,7 +14,7 @@ struct target {
      * commands fail after client->timeout_ms. Otherwise they are repeated without end. */
     void (*wait)(void *context);
     void *context;
-    int timeout_ms; /* Replaces the timeout of every reader in target_ask; 0 = it does not. */
+    int limit_ms; /* Of one target_ask without `wait`, with all its attempts; 0 = none. */
     char error[TARGET_ERROR_SIZE];
 };
 

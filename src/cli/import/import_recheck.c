@@ -258,14 +258,17 @@ static bool run_paused_round(struct recheck *rechecks,
     const int result = observer_lock(observer);
     if (result == Q_EBUSY) {
         cluster_complain(&request->client, "the source was not paused: %s", observer->target.error);
+        return true;
+    }
+    if (observer->checkpoint.phase != PHASE_FOLLOWING) {
+        cluster_complain(&request->client,
+                         "the import has stopped following during the comparison");
         return false;
     }
     if (result != Q_OK) {
         cluster_complain(&request->client, "warning: the pause will last all of --pause-ms: %s",
                          observer->target.error);
     }
-    /* In any other phase, the source may be closed for good. */
-    const bool may_unpause = result == Q_OK && observer->checkpoint.phase == PHASE_FOLLOWING;
     const uint64_t until_ms = clock_monotonic_ms() + (uint64_t)request->pause_ms;
     bool is_sound = observer_pause(observer, (uint64_t)request->pause_ms) == Q_OK;
     if (!is_sound) {
@@ -274,7 +277,7 @@ static bool run_paused_round(struct recheck *rechecks,
     is_sound = is_sound && catch_up(request, observer, request->client.timeout_ms) &&
                run_rounds(rechecks, count, false);
     *out_was_paused = clock_monotonic_ms() < until_ms;
-    if (may_unpause) {
+    if (result == Q_OK) {
         /* Another holder of the lock may have lifted the pause. */
         *out_was_paused &= import_lock_check(&observer->lock) == Q_OK;
         observer_unpause(observer);
