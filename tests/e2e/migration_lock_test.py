@@ -132,7 +132,8 @@ def comparison_alone():
         with migration() as (source, port, importer):
             send(port, f"ACL SETUSER checker on >secret ~* +@all {rights}")
             relay = Relay(port, changing_key(source, port))
-            said = importer.through(relay, login="checker:secret@").run(*COMPARE, "-o", "plain", code=1)
+            checker = importer.through(relay, login="checker:secret@")
+            said = checker.run(*COMPARE, "-o", "plain", code=1)
             contains(said, "key\tdifferent\tk")
             equal(has_run(source, b"client|unpause"), may_lock, said)
             equal(resp(port, "EXISTS", LOCK), 0)
