@@ -216,7 +216,7 @@ static const struct option_spec specs[] = {
      "come first",
      1, 100, NULL},
     {"background-rate", OPTION_SIZE, false, "32M",
-     "bytes per second for sending each snapshot or state transfer, and for comparing replicas; "
+     "bytes per second for each snapshot or state transfer, and for checksums and scrubs; "
      "a higher rate repairs sooner, and a lower one disturbs clients less",
      (uint64_t)16 << 20, (uint64_t)1 << 40, NULL},
     {"checksum-every-ms", OPTION_NUMBER, false, "60000",
