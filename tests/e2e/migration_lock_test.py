@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-# takes: 90 s
+# takes: 110 s
 # time limit: 600 s
 """Cut-overs and comparisons that run at the same time: none reopens what another has closed."""
 import contextlib
@@ -98,6 +98,19 @@ def overtaken_and_cut_off():
         said = slower.finish(1)
         expect(not takes_writes(source), said)
         contains(said, "may still be closed")
+
+
+@case("a repeated cut-over that was overtaken does not advise to give the move up")
+def repeat_is_overtaken():
+    with migration() as (_, port, importer):
+        send(port, "ACL SETUSER default -q.resumeexpiry")
+        contains(importer.run(*CUT_OVER, code=1), "Repeat the command")
+        send(port, "ACL SETUSER default +@all")
+        slower = Stalled(importer, port, CUT_OVER, lambda request: b"import__:0" in request)
+        importer.cut_over()
+        said = slower.finish(1)
+        contains(said, LOST)
+        expect("FLUSHDB" not in said, said)
 
 
 @case("a cut-over does not succeed after another has reopened the source")

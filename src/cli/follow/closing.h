@@ -36,7 +36,7 @@ struct closing {
     bool skips_replicas;
     struct closing_server *servers; /* Owned: the masters in their order, then the replicas. */
     size_t count;
-    bool lacks_lease; /* The last command was not sent for that reason. */
+    bool lacks_lease; /* The last command was not sent, because the lock was not held. */
     char error[CLOSING_ERROR_SIZE];
 };
 

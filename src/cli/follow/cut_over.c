@@ -378,7 +378,7 @@ static enum cli_exit run(struct cut_over *cut_over)
 {
     struct observer *observer = cut_over->observer;
     /* Forcing an interrupted cut-over leaves the source alone, and must work on a full disk. */
-    const int result = checkpoint_load(&observer->checkpoint, &observer->target);
+    int result = checkpoint_load(&observer->checkpoint, &observer->target);
     const bool needs_lock =
         !cut_over->request->is_forced || observer->checkpoint.phase != PHASE_CLOSED;
     if (result != Q_OK || (needs_lock && observer_lock(observer) != Q_OK)) {
@@ -392,13 +392,15 @@ static enum cli_exit run(struct cut_over *cut_over)
                          observer->target.first.label);
         return CLI_ERROR;
     }
-    if (phase == PHASE_CLOSED && !cut_over->request->is_forced &&
-        close_source_again(cut_over) != Q_OK) {
-        return fail(cut_over,
-                    cut_over->closing.lacks_lease
-                        ? LOCK_ADVICE
-                        : "Quorate may lack changes. --force finishes the cut-over anyway; "
-                          "--reopen and FLUSHDB in each keyspace give the move up");
+    if (phase == PHASE_CLOSED && !cut_over->request->is_forced) {
+        result = close_source_again(cut_over);
+        if (result == Q_ELOCKED || cut_over->closing.lacks_lease) {
+            return fail(cut_over, LOCK_ADVICE);
+        }
+        if (result != Q_OK) {
+            return fail(cut_over, "Quorate may lack changes. --force finishes the cut-over anyway; "
+                                  "--reopen and FLUSHDB in each keyspace give the move up");
+        }
     }
     if (phase == PHASE_FOLLOWING && cut_over->request->is_forced) {
         if (change_phase(observer, PHASE_CLOSED) != Q_OK) {
