@@ -51,6 +51,8 @@ struct scenario {
     keyspace_id leaderless;
     uint32_t idle_after_ms;
     bool has_faults;
+    unsigned outages_left;   /* Each begins at a demotion or a drop. */
+    node_id absent;          /* It is off until the other nodes have returned; may be NODE_NONE. */
     bool has_ttls;           /* Leaderless keys expire instead of being deleted. */
     int64_t ttl_ms;          /* Of the leaderless keys that are written now; 0 = none. */
     uint64_t versions[KEYS]; /* The seed of each key's value; 0 = deleted. */
@@ -108,7 +110,7 @@ static void heal(struct scenario *scenario, struct small_disk *disk)
     struct ward *ward = &scenario->ward;
     disk->heals_at_ms = 0;
     ward->places[disk->id].is_isolated = false;
-    if (ward_node(ward, disk->id) != NULL) {
+    if (ward_node(ward, disk->id) != NULL || disk->id == scenario->absent) {
         return;
     }
     ward_power_on(ward, disk->id, &disk->storage, &scenario->prng, scenario->violation, CHECKER);
@@ -154,12 +156,30 @@ static void strike_two(struct scenario *scenario, node_id asker)
     scenario->disks[other].heals_at_ms = scenario->ward.now_ms + 1000;
 }
 
+/* The first outage leaves a learner that cannot catch up. The second ends the first, and takes a
+ * current node instead: the shard then needs a voter that may be empty, so the disks get space. */
+static void begin_outage(struct scenario *scenario, node_id affected)
+{
+    const node_id returning = scenario->absent;
+    scenario->outages_left--;
+    scenario->absent = returning == NODE_NONE ? affected : scenario->small_count + 1;
+    ward_power_off(&scenario->ward, scenario->absent, &scenario->disks[scenario->absent].storage);
+    if (returning != NODE_NONE) {
+        for (node_id id = 1; id <= scenario->small_count; id++) {
+            scenario->disks[id].size = LARGE_DISK;
+        }
+        heal(scenario, &scenario->disks[returning]);
+    }
+}
+
 static void step(struct scenario *scenario)
 {
     struct prng *prng = &scenario->prng;
     ward_step(&scenario->ward);
     const node_id affected = drops_observe(scenario->drops);
-    if (scenario->has_faults && affected != NODE_NONE && prng_chance(prng, 1, 3)) {
+    if (scenario->outages_left > 0 && affected != NODE_NONE && prng_chance(prng, 1, 2)) {
+        begin_outage(scenario, affected);
+    } else if (scenario->has_faults && affected != NODE_NONE && prng_chance(prng, 1, 3)) {
         strike_two(scenario, affected);
     } else if (scenario->has_faults && prng_chance(prng, 1, affected != NODE_NONE ? 2 : 5000)) {
         const bool is_aimed = affected != NODE_NONE && prng_chance(prng, 1, 2);
@@ -397,6 +417,23 @@ static void await_return(struct scenario *scenario, node_id id)
     }
 }
 
+/* A learner that cannot return must not keep another full node from returning. */
+static void await_all(struct scenario *scenario)
+{
+    const node_id absent = scenario->absent;
+    scenario->outages_left = 0;
+    for (node_id id = 1; id <= scenario->count; id++) {
+        if (id != absent) {
+            await_return(scenario, id);
+        }
+    }
+    if (absent != NODE_NONE) {
+        scenario->absent = NODE_NONE;
+        heal(scenario, &scenario->disks[absent]);
+        await_return(scenario, absent);
+    }
+}
+
 static void set_up(struct scenario *scenario)
 {
     static const size_t LEADERLESS_COUNTS[] = {1, KEYS / 3, KEYS / 2, KEYS - KEPT_EVERY};
@@ -439,11 +476,11 @@ uint64_t small_disks_run(uint64_t seed, struct violation *violation)
     if (goes_on(scenario)) {
         create_leaderless(scenario);
         overfill(scenario);
+        static const unsigned OUTAGES[] = {0, 1, 2, 0};
+        scenario->outages_left = scenario->small_count > 1 ? OUTAGES[seed % 4] : 0;
         delete_most(scenario);
     }
-    for (node_id id = 1; id <= scenario->count; id++) {
-        await_return(scenario, id);
-    }
+    await_all(scenario);
     const uint64_t count = drops_count(scenario->drops);
     if (count > 0 && scenario->ward.options.version_max != 0) {
         violation_report(violation, CHECKER, "a replica is dropped before cluster version 5");

@@ -27,7 +27,7 @@ class Fleet(Cluster):
     """A node on each file system, and a model of the keys: (keyspace, name) -> (seed, size)."""
 
     def __init__(self, disks, shards):
-        super().__init__(len(disks), ["--shards", str(shards)],
+        super().__init__(len(disks), ["--shards", str(shards), "--replication", str(len(disks))],
                          {node: disk / "data" for node, disk in disks.items()})
         self.disks = disks
         self.model = {}
@@ -113,7 +113,7 @@ class Fleet(Cluster):
     def await_return(self):
         def has_returned():
             self.expect_no_failure()
-            return all(self.metric(node, "quorate_nodes_may_fail") == 1
+            return all(self.metric(node, "quorate_nodes_may_fail") == len(self.disks) // 2
                        and self.metric(node, "quorate_disk_low") == 0 for node in self.disks)
         wait_until(has_returned, LIMIT_S, "all replicas are current")
         for node in self.disks:
@@ -164,7 +164,7 @@ def fleet_on(sizes_mib, shards=2, kind="tmpfs"):
         with Fleet(disks, shards) as fleet:
             fleet.start_all()
             create = ("keyspace", "create", "loose", "--engine", "leaderless", "--number", "1",
-                      "--shards", str(shards), "--rf", "3", "--level", "quorum")
+                      "--shards", str(shards), "--rf", str(len(disks)), "--level", "quorum")
             wait_until(lambda: (done := fleet.cli(*create))[0] == 0 or "exists" in done[2],
                        LIMIT_S, "the keyspace is created")
             yield fleet
@@ -287,6 +287,21 @@ def shrunk():
         wait_until(lambda: fleet.metric(3, "quorate_disk_low") == 1
                    and fleet.metric(3, "quorate_data_bytes") > 21 * MIB, LIMIT_S, "node 3 is full")
         fleet.write(1, RAFT, dict.fromkeys(names[:16_000], (1, 1)))
+        fleet.await_return()
+
+
+@case("with five replicas, a full node returns while another is down as a learner", long_only=True)
+def absent_learner():
+    with fleet_on([400, 400, 400, 64, 64], 1) as fleet:
+        write_mib(fleet, 60)
+        wait_until(lambda: fleet.needed_mib(4) and fleet.needed_mib(5), LIMIT_S, "two need space")
+        fleet.write(1, RAFT, {name: None for _, name in list(fleet.model)[80:]})
+        demoted = wait_until(lambda: fleet.events("replica_demoted"), LIMIT_S, "one is a learner")
+        learner, other = (4, 5) if " replica=4 " in demoted[0] else (5, 4)
+        fleet.processes[learner].stop(signal.SIGKILL, LIMIT_S)
+        wait_until(lambda: fleet.holds_model(other), LIMIT_S, "the other returns")
+        note("\n".join(fleet.events("replica_demoted|replica_dropped")))
+        fleet.start(learner)
         fleet.await_return()
 
 
