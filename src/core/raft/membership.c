@@ -112,15 +112,35 @@ static void append(struct raft *raft, const struct raft_entry *entry)
     raft_commit_by_quorum(raft); /* Fewer may have to agree now. */
 }
 
+static bool has_caught_up(const struct raft *raft, node_id id)
+{
+    const struct raft_progress *progress = raft_progress_of(raft, id);
+    return progress != NULL && progress->match_index >= raft->term_start_index;
+}
+
+/* The only learner trades places with a voter, and a majority of the voters has caught up. */
+static bool is_safe_exchange(const struct raft *raft, const struct raft_configuration *target)
+{
+    const struct raft_configuration *now = &raft->configuration;
+    size_t members = 0;
+    size_t caught_up = 0;
+    for (size_t i = 0; i < target->voter_count; i++) {
+        members += raft_configuration_has_member(now, target->voters[i]);
+        caught_up += has_caught_up(raft, target->voters[i]);
+    }
+    return now->learner_count == 1 && target->learner_count == 1 &&
+           raft_configuration_has_voter(now, target->learners[0]) && members == now->voter_count &&
+           members == target->voter_count && 2 * caught_up > members;
+}
+
 /* A voter that has yet to catch up could hold up all commits; and one that knows no members waits
  * for a snapshot, which may in turn wait for a commit. */
 static bool new_voters_have_caught_up(const struct raft *raft,
                                       const struct raft_configuration *target)
 {
     for (size_t i = 0; i < target->voter_count; i++) {
-        const struct raft_progress *progress = raft_progress_of(raft, target->voters[i]);
         if (!raft_configuration_keeps_voter(&raft->configuration, target->voters[i]) &&
-            (progress == NULL || progress->match_index < raft->term_start_index)) {
+            !has_caught_up(raft, target->voters[i])) {
             return false;
         }
     }
@@ -165,7 +185,7 @@ int raft_propose_configuration(struct raft *raft,
     if (err != Q_OK) {
         return err;
     }
-    if (!new_voters_have_caught_up(raft, target)) {
+    if (!new_voters_have_caught_up(raft, target) && !is_safe_exchange(raft, target)) {
         return Q_ELAGGING;
     }
     const uint8_t *start = payload->at;

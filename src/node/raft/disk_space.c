@@ -283,8 +283,9 @@ static bool is_refilled(const struct replica *replica, node_id id)
 {
     const bool leads = replica != NULL && replica->raft.role == RAFT_LEADER;
     const struct raft_progress *progress = leads ? raft_progress_of(&replica->raft, id) : NULL;
-    return progress != NULL && (progress->state == RAFT_SNAPSHOT ||
-                                !raft_configuration_has_voter(&replica->raft.configuration, id));
+    return progress != NULL &&
+           (progress->state == RAFT_SNAPSHOT || follower_is_empty(replica, id) ||
+            !raft_configuration_has_voter(&replica->raft.configuration, id));
 }
 
 Q_NOINLINE static struct census take_census(const struct groups *groups,

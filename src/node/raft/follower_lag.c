@@ -21,6 +21,7 @@ struct follower_lag {
     raft_term term;
 
     raft_index applied;      /* As last reported; UINT64_MAX if the follower does not report it. */
+    bool has_applied_none;   /* By the last reply. */
     raft_index wanted_match; /* The current round's targets. */
     raft_index wanted_applied;
     uint64_t beats;      /* Of the current round so far. */
@@ -96,15 +97,16 @@ static uint64_t beats_allowed(const struct replica *leader, node_id id)
     return 1 + max_u64(beats, 1);
 }
 
-/* Higher is better: a running process, then room on its disk, then readiness. */
+/* Higher is better: a running process, then room on its disk beside the data, then readiness. */
 static unsigned successor_rank(const struct replica *leader, node_id id)
 {
     const struct links *links = leader->groups->links;
     const struct peer *peer = links_peer(links, id);
     const bool runs = peer != NULL && peer->connected && peer->stopping != peer->incarnation &&
                       links_silent_ms(links, id) < leader->raft.config.election_min_ms;
-    return (runs ? 4U : 0U) + (node_disk_level(leader->groups, id) == DISK_OK ? 2U : 0U) +
-           (follower_is_ready(leader, id) ? 1U : 0U);
+    const bool has_room =
+        node_disk_level(leader->groups, id) == DISK_OK && !follower_is_empty(leader, id);
+    return (runs ? 4U : 0U) + (has_room ? 2U : 0U) + (follower_is_ready(leader, id) ? 1U : 0U);
 }
 
 /* Also tells Raft what it needs for going quiet, and for its own hand-overs. */
@@ -140,6 +142,7 @@ void follower_lag_note_reply(struct replica *replica, const struct raft_message 
         return;
     }
     const raft_index applied = reply->index > 0 ? reply->index - 1 : UINT64_MAX;
+    lag->has_applied_none = applied == 0;
     /* Replies may be reordered, and a quiet group would get no later one. */
     lag->applied = lag->applied == UINT64_MAX ? applied : max_u64(applied, lag->applied);
     if (progress->match_index >= lag->wanted_match && lag->applied >= lag->wanted_applied) {
@@ -165,6 +168,14 @@ bool follower_is_ready(const struct replica *leader, node_id id)
     }
     const uint64_t beats = max_u64(lag->beats, lag->last_beats);
     return is_level(&leader->raft, progress, lag) || beats <= beats_allowed(leader, id);
+}
+
+bool follower_is_empty(const struct replica *leader, node_id id)
+{
+    const struct raft_progress *progress = raft_progress_of(&leader->raft, id);
+    const struct follower_lag *lag = progress != NULL ? find_lag(leader, progress) : NULL;
+    return lag != NULL && lag->has_applied_none &&
+           progress->match_index < leader->raft.configuration_index;
 }
 
 raft_index follower_position(const struct replica *leader, node_id id)

@@ -25,6 +25,8 @@ void follower_lag_tick(struct replica *replica);
 /* The follower replicates, and is level with the leader or ends its rounds in time. False for the
  * leader itself and for nonmembers. The caller must check that the node is alive. */
 bool follower_is_ready(const struct replica *leader, node_id id);
+/* Whether the follower has no data and lacks the last change of members, as after a drop. */
+bool follower_is_empty(const struct replica *leader, node_id id);
 /* The index to show for a member: its applied index while that keeps it from being ready, and
  * otherwise the end of its log. */
 raft_index follower_position(const struct replica *leader, node_id id);

@@ -5,8 +5,8 @@
  * is retired, which keeps its term, its vote and the end of its log, and starts again empty.
  *
  * A blocked replica cannot log the change that demotes it, and a grant can arrive late. So the
- * grant names a committed entry that any promotion requires. A replica that has never held that
- * entry is still a learner.
+ * grant names a committed entry after that change. A replica that has never held that entry has
+ * counted in no commit since. It is also still a learner, for as long as the grant is valid.
  */
 #ifndef Q_NODE_CONTROL_LIFECYCLE_REPLICA_DROP_H
 #define Q_NODE_CONTROL_LIFECYCLE_REPLICA_DROP_H

@@ -9,6 +9,9 @@
 
 /* A replica that ignores so many grants may hold their entry, and needs a newer one. */
 #define REPEATS_MAX 8
+/* A learner keeps its place for so many of the longest election timeouts after its demotion or
+ * its last grant. A grant expires after one of the replica's own. */
+#define TURN_TIMEOUTS 5
 
 /* Only answers after the request count, because a follower may have just died. */
 static bool is_current(const struct demotion *demotion,
@@ -39,26 +42,45 @@ static bool has_current_majority(const struct demotion *demotion,
     return 2 * count > factor && 2 * count > raft->configuration.voter_count;
 }
 
-static bool are_others_voters(const struct raft *raft,
-                              const struct cluster_shard *shard,
-                              node_id node)
+/* Only one replica at a time is a learner: three voters of five would commit on two disks. A voter
+ * may take the place of a learner whose turn is over. Otherwise two full nodes that are learners of
+ * different shards could wait for each other. */
+static bool may_be_learner(const struct demotion *demotion,
+                           const struct replica *leader,
+                           const struct cluster_shard *shard,
+                           node_id node)
 {
+    const struct raft_configuration *now = &leader->raft.configuration;
+    const bool may_exchange = now->learner_count == 1 && raft_configuration_has_voter(now, node) &&
+                              leader->ctx->now_ms >= demotion->turn_until_ms;
     for (size_t i = 0; i < shard->replicas.count; i++) {
         const node_id id = shard->replicas.nodes[i];
-        if (id != node && !raft_configuration_has_voter(&raft->configuration, id)) {
+        if (id != node && !raft_configuration_has_voter(now, id) &&
+            !(may_exchange && id == now->learners[0])) {
             return false;
         }
     }
     return true;
 }
 
-static bool demote(struct replica *leader, node_id node)
+static void extend_turn(struct demotion *demotion, const struct replica *leader)
+{
+    const struct node_context *ctx = leader->ctx;
+    demotion->turn_term = leader->raft.hard.term;
+    demotion->turn_until_ms = ctx->now_ms + (uint64_t)TURN_TIMEOUTS * ctx->options.election_max_ms;
+}
+
+/* Makes `node` the only learner. Another replica that is a learner votes again. */
+static bool demote(struct replica *leader, const struct cluster_shard *shard, node_id node)
 {
     const struct raft_configuration *now = &leader->raft.configuration;
     struct raft_configuration next = {.learners = {node}, .learner_count = 1};
-    for (size_t i = 0; i < now->voter_count; i++) {
-        if (now->voters[i] != node) {
-            next.voters[next.voter_count++] = now->voters[i];
+    node_id members[REPLICAS_MAX];
+    const size_t count = raft_configuration_members(now, members);
+    for (size_t i = 0; i < count; i++) {
+        if (members[i] != node && (raft_configuration_has_voter(now, members[i]) ||
+                                   cluster_members_have(&shard->replicas, members[i]))) {
+            next.voters[next.voter_count++] = members[i];
         }
     }
     raft_index index = 0;
@@ -99,8 +121,13 @@ void demotion_ask(struct demotion *demotion,
     const struct raft *raft = &leader->raft;
     const struct cluster_shard *shard = cluster_map_shard(leader->ctx->view.map, leader->group);
     if (raft->role != RAFT_LEADER || raft->hard.term != request->term || shard == NULL ||
-        leader->group == CLUSTER_GROUP_ROOT || demotion_is_pending(demotion, leader) ||
-        !are_others_voters(raft, shard, from)) {
+        leader->group == CLUSTER_GROUP_ROOT) {
+        return;
+    }
+    if (demotion->turn_term != raft->hard.term) {
+        extend_turn(demotion, leader); /* A grant of an earlier leader may still be valid. */
+    }
+    if (demotion_is_pending(demotion, leader) || !may_be_learner(demotion, leader, shard, from)) {
         return;
     }
     demotion->node = from;
@@ -124,13 +151,14 @@ bool demotion_step(struct demotion *demotion, struct control *control, struct re
     if (!demotion_is_pending(demotion, leader) ||
         !cluster_members_have(&shard->target, demotion->node) ||
         !raft_configuration_has_member(&raft->configuration, demotion->node) ||
-        !are_others_voters(raft, shard, demotion->node) ||
+        !may_be_learner(demotion, leader, shard, demotion->node) ||
         !has_current_majority(demotion, control, raft, shard)) {
         return false;
     }
+    extend_turn(demotion, leader);
     if (raft_configuration_has_voter(&raft->configuration, demotion->node)) {
         /* A move ends without this replica's help, but would wait for it as a learner. */
-        return !cluster_shard_is_moving(shard) && demote(leader, demotion->node);
+        return !cluster_shard_is_moving(shard) && demote(leader, shard, demotion->node);
     }
     grant(demotion, control->links, raft);
     if (demotion->repeats >= REPEATS_MAX && raft->log.last_index == raft->commit_index) {

@@ -1,8 +1,9 @@
 /* The leader's side of dropping a replica for space (control/lifecycle/replica_drop.h).
  *
  * The leader makes the replica a learner. Once that is committed, it grants the drop. Both steps
- * need a majority of the keyspace's replication factor to be current without that replica, and all
- * other replicas to be voters. placing.h promotes the learner again when it has caught up.
+ * need a majority of the keyspace's replication factor to be current without that replica.
+ * placing.h promotes the learner again when it has caught up. If another replica asks before that,
+ * the two trade places, once the learner's grants have expired.
  */
 #ifndef Q_NODE_CONTROL_REBALANCE_DEMOTION_H
 #define Q_NODE_CONTROL_REBALANCE_DEMOTION_H
@@ -16,8 +17,10 @@ struct demotion {
     struct drop_message request;
     uint64_t asked_at_ms;
     raft_index commit_index;  /* When the request arrived. */
-    raft_index granted_index; /* No learner may be promoted without this entry. */
+    raft_index granted_index; /* No learner has caught up without this entry. */
     uint32_t repeats;         /* Of the grant with that entry. */
+    raft_term turn_term;      /* The term in which `turn_until_ms` was set. */
+    uint64_t turn_until_ms;   /* No voter takes the learner's place before this time. */
 };
 
 /* Notes a request, unless another is pending or it cannot be met. */

@@ -122,6 +122,50 @@ TEST(no_change_while_leadership_is_transferred_nor_to_what_is)
     EXPECT(propose(&target, &index) == Q_EBUSY);
 }
 
+TEST(a_lagging_learner_may_trade_places_with_a_voter_that_no_commit_needs)
+{
+    used = 0;
+    one_start_empty(&one, 3);
+    one_win(&one);
+    save_and_ack(2);
+    const struct raft_configuration with_learner = members(3, 4);
+    (void)must_propose(&with_learner);
+    save_and_ack(2);
+    const struct raft_configuration refused[] = {
+        {.voters = {1, 3, 4}, .voter_count = 3, .learners = {2}, .learner_count = 1},
+        {.voters = {1, 2, 5}, .voter_count = 3, .learners = {3}, .learner_count = 1},
+        {.voters = {1, 2, 4}, .voter_count = 3, .learners = {5}, .learner_count = 1},
+        {.voters = {1, 2, 4}, .voter_count = 3}};
+    raft_index index = 0;
+    for (size_t i = 0; i < sizeof refused / sizeof refused[0]; i++) {
+        EXPECT(propose(&refused[i], &index) == Q_ELAGGING);
+    }
+    const struct raft_configuration exchanged = {
+        .voters = {1, 2, 4}, .voter_count = 3, .learners = {3}, .learner_count = 1};
+    index = must_propose(&exchanged);
+    save_and_ack(2);
+    EXPECT(one.raft.commit_index >= index);
+}
+
+TEST(half_of_the_voters_are_too_few_for_an_exchange)
+{
+    used = 0;
+    one_start_empty(&one, 4);
+    one_win(&one);
+    save_and_ack(2);
+    save_and_ack(3);
+    const struct raft_configuration with_learner = members(4, 5);
+    (void)must_propose(&with_learner);
+    save_and_ack(2);
+    save_and_ack(3);
+    const struct raft_configuration exchanged = {
+        .voters = {1, 2, 4, 5}, .voter_count = 4, .learners = {3}, .learner_count = 1};
+    raft_index index = 0;
+    EXPECT(propose(&exchanged, &index) == Q_ELAGGING);
+    save_and_ack(4);
+    EXPECT(propose(&exchanged, &index) == Q_OK);
+}
+
 TEST(a_new_voter_must_have_caught_up_as_a_learner)
 {
     used = 0;
@@ -528,6 +572,8 @@ TEST_MAIN(CASE(only_a_leader_changes_members),
           CASE(no_change_before_the_first_commit_of_the_term),
           CASE(one_change_at_a_time),
           CASE(no_change_while_leadership_is_transferred_nor_to_what_is),
+          CASE(a_lagging_learner_may_trade_places_with_a_voter_that_no_commit_needs),
+          CASE(half_of_the_voters_are_too_few_for_an_exchange),
           CASE(a_new_voter_must_have_caught_up_as_a_learner),
           CASE(a_newcomer_begins_with_a_snapshot_and_one_of_the_first_with_the_log),
           CASE(learners_are_sent_to_and_not_counted),

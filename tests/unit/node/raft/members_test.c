@@ -1,8 +1,11 @@
 /* Members of a group on their way through log, state, snapshots and restarts. */
 #include "base/err.h"
 #include "base/os/heap.h"
+#include "core/raft/raft_private.h"
 #include "harness/node_inside.h"
 #include "harness/node_world.h"
+#include "node/raft/disk_space.h"
+#include "node/raft/follower_lag.h"
 
 #define VALUE_SIZE ((size_t)20 * 1024)
 
@@ -96,6 +99,34 @@ TEST(members_are_changed_applied_and_survive_a_restart)
         EXPECT(raft_configuration_equal(&raft_at(id)->base, &first));
     }
     EXPECT(world_settle(&world) != third);
+    world_close(&world);
+}
+
+TEST(an_empty_voter_is_no_successor_and_its_space_admits_no_writes)
+{
+    world_open(&world, 3);
+    const node_id leader = world_settle(&world);
+    const node_id empty = world_other(&world, leader, leader);
+    const node_id low = world_other(&world, leader, empty);
+    write_keys(leader, 1);
+    world_run_for(&world, 300);
+    struct groups *groups = world.places[leader].node->groups;
+    struct replica *replica = groups_replica(groups, GROUP_FIRST);
+    struct reader report = reader_of(bytes_of(&(uint8_t){DISK_LOW}, 1));
+    disk_space_receive(groups, low, &report);
+    struct raft_configuration target = replica->raft.configuration;
+    target.learners[target.learner_count++] = 4;
+    change(leader, &target);
+    raft_progress_mutable(&replica->raft, empty)->state = RAFT_PROBE;
+    char why[DISK_REFUSAL_SIZE];
+    EXPECT(follower_best(replica) == empty);
+    EXPECT(!disk_space_is_short(groups, GROUP_FIRST, 1, why));
+
+    const struct raft_message none_applied = {
+        .from = empty, .term = replica->raft.hard.term, .index = 1};
+    follower_lag_note_reply(replica, &none_applied);
+    EXPECT(follower_best(replica) == low);
+    EXPECT(disk_space_is_short(groups, GROUP_FIRST, 1, why));
     world_close(&world);
 }
 
@@ -261,6 +292,7 @@ TEST(a_state_record_of_any_version_is_read_whole_or_not_at_all)
 }
 
 TEST_MAIN(CASE(members_are_changed_applied_and_survive_a_restart),
+          CASE(an_empty_voter_is_no_successor_and_its_space_admits_no_writes),
           CASE(members_refused_leave_nothing_behind),
           CASE(a_compacted_log_starts_with_the_members_of_its_start),
           CASE(a_snapshot_brings_its_members),
