@@ -83,7 +83,9 @@ def overtaken():
         with migration() as (source, port, importer):
             slower = Stalled(importer, port, CUT_OVER, is_due)
             importer.cut_over()
+            source.ok("CONFIG", "RESETSTAT")
             said = slower.finish(1)
+            expect(not has_run(source, b"client|unpause"), said)
             expect(not takes_writes(source), said)
             equal(send(port, "Q.RESUMEEXPIRY; KEYS *"), [0, [b"k"]])
             contains(said, message)
@@ -202,6 +204,15 @@ def foreign_value():
         for value in "", "1" * 100, "1\0":
             resp(port, "SET", LOCK, value)
             contains(importer.run(*CUT_OVER, code=1), "is no lock; delete it")
+
+
+@case("a lock that was left behind does not count as data")
+def orphaned_lock():
+    with Redis() as source, new_cluster() as cluster:
+        source.ok("SET", "k", 1)
+        equal(resp(cluster.resp(1), "SET", LOCK, "1 1"), "OK")
+        Importer(source.address, cluster).run()
+        equal(resp(cluster.resp(1), "GET", "k"), b"1")
 
 
 main()

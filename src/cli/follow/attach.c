@@ -47,8 +47,7 @@ static int check_keyspace(struct follower *follower, unsigned database)
     int result = ask_keyspace(follower, database, "DBSIZE", &count);
     if (result == Q_OK && count > 0) {
         int64_t markers = 0;
-        result =
-            ask_keyspace(follower, database, "EXISTS " IMPORT_MARKER " " IMPORT_LOCK_KEY, &markers);
+        result = ask_keyspace(follower, database, IMPORT_COUNT_OWN_KEYS, &markers);
         count -= markers;
     }
     if (result == Q_OK && count > (has_head ? 1 : 0)) {

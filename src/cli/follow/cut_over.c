@@ -80,25 +80,6 @@ static int read_write_digest(struct cut_over *cut_over)
     return Q_OK;
 }
 
-/* On success no write can reach the source any more, and the target has all that did. It sets
- * target.limit_ms, which the caller resets. */
-static int drain_source(struct cut_over *cut_over)
-{
-    struct observer *observer = cut_over->observer;
-    const uint64_t pause_ms = (uint64_t)cut_over->request->pause_ms;
-    cut_over->closed_at_ms = clock_monotonic_ms();
-    const uint64_t until_ms = cut_over->closed_at_ms + pause_ms;
-    int result = result_of(cut_over, closing_begin(&cut_over->closing, pause_ms));
-    observer->target.limit_ms =
-        pause_ms < IMPORT_LOCK_WAIT_MS ? (int)pause_ms : IMPORT_LOCK_WAIT_MS;
-    result = result == Q_OK ? observer_catch_up(observer, until_ms) : result;
-    observer->target.limit_ms = IMPORT_LOCK_WAIT_MS;
-    result = result == Q_OK ? result_of(cut_over, closing_complete(&cut_over->closing)) : result;
-    result = result == Q_OK ? read_write_digest(cut_over) : result;
-    /* The first pause may have ended or been lifted, and let writes in. */
-    return result == Q_OK ? observer_catch_up(observer, clock_monotonic_ms() + pause_ms) : result;
-}
-
 /* ---- the target ---- */
 
 /* The importer saves the head all the time, so it may take several attempts. */
@@ -257,6 +238,27 @@ static enum cli_exit fail_and_reopen(struct cut_over *cut_over)
     return CLI_ERROR;
 }
 
+/* On success no write can reach the source any more, and the target has all that did. */
+static int drain_and_check(struct cut_over *cut_over)
+{
+    struct observer *observer = cut_over->observer;
+    const uint64_t pause_ms = (uint64_t)cut_over->request->pause_ms;
+    cut_over->closed_at_ms = clock_monotonic_ms();
+    const uint64_t until_ms = cut_over->closed_at_ms + pause_ms;
+    int result = result_of(cut_over, closing_begin(&cut_over->closing, pause_ms));
+    observer->target.limit_ms =
+        pause_ms < IMPORT_LOCK_WAIT_MS ? (int)pause_ms : IMPORT_LOCK_WAIT_MS;
+    result = result == Q_OK ? observer_catch_up(observer, until_ms) : result;
+    observer->target.limit_ms = IMPORT_LOCK_WAIT_MS;
+    result = result == Q_OK ? result_of(cut_over, closing_complete(&cut_over->closing)) : result;
+    result = result == Q_OK ? read_write_digest(cut_over) : result;
+    /* The first pause may have ended or been lifted, and let writes in. */
+    result = result == Q_OK ? observer_catch_up(observer, clock_monotonic_ms() + pause_ms) : result;
+    result = result == Q_OK ? check_copy(cut_over) : result;
+    observer->target.limit_ms = 0;
+    return result;
+}
+
 static enum cli_exit close_source(struct cut_over *cut_over)
 {
     int result = await_small_lag(cut_over);
@@ -267,9 +269,7 @@ static enum cli_exit close_source(struct cut_over *cut_over)
     if (result != Q_OK) {
         return fail(cut_over, "The source was not paused by this command");
     }
-    result = drain_source(cut_over);
-    result = result == Q_OK ? check_copy(cut_over) : result;
-    cut_over->observer->target.limit_ms = 0;
+    result = drain_and_check(cut_over);
     result = result == Q_OK ? change_phase(cut_over->observer, PHASE_CLOSED) : result;
     if (result == Q_OK) {
         return CLI_OK;

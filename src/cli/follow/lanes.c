@@ -3,7 +3,6 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "cli/follow/lanes_private.h"
-#include "cli/follow/lock.h"
 #include "cli/import/import_state.h"
 #include "core/cluster/slot.h"
 
@@ -102,9 +101,7 @@ int lanes_count_data(struct lanes *lanes, struct space *space, int64_t *out_coun
     int64_t own = 0;
     int result = target_ask_number(lanes->target, &space->reader, "DBSIZE", &count);
     result = result == Q_OK ? target_ask_number(lanes->target, &space->reader,
-                                                "EXISTS " CHECKPOINT_HEAD " " IMPORT_MARKER
-                                                " " IMPORT_LOCK_KEY,
-                                                &own)
+                                                IMPORT_COUNT_OWN_KEYS " " CHECKPOINT_HEAD, &own)
                             : result;
     for (size_t from = 0; from < space->lane_count && result == Q_OK; from += PAGE_COUNT) {
         result = ask_page(lanes, space, "EXISTS", from);

@@ -103,12 +103,6 @@ static const struct resp_connection *next_reply(struct attempt *attempt)
     return reader->connection;
 }
 
-static void describe(const struct resp_reply_item *error, char out[IMPORT_ERROR_SIZE])
-{
-    (void)snprintf(out, IMPORT_ERROR_SIZE, "%.*s", (int)error->bytes.size,
-                   (const char *)error->bytes.data);
-}
-
 /* ---- watching the lane's key ---- */
 
 /* The end of the units in the lane's next transaction. */
@@ -160,7 +154,7 @@ static int read_watch(struct attempt *attempt)
         reply = next_reply(attempt);
         if (reply != NULL && reply->items[0].type == RESP_TYPE_ERROR) {
             char problem[IMPORT_ERROR_SIZE];
-            describe(&reply->items[0], problem);
+            resp_info_copy(reply->items[0].bytes, problem, sizeof problem);
             break_off(attempt, problem);
         }
         if (!attempt->is_active) {
@@ -169,9 +163,7 @@ static int read_watch(struct attempt *attempt)
         /* Before the last reply, only the lock's value is a bulk string. */
         if (reply != NULL && reply->items[0].type == RESP_TYPE_BULK &&
             i + 1 < attempt->reply_count) {
-            (void)snprintf(attempt->lock, sizeof attempt->lock, "%.*s",
-                           (int)reply->items[0].bytes.size,
-                           (const char *)reply->items[0].bytes.data);
+            resp_info_copy(reply->items[0].bytes, attempt->lock, sizeof attempt->lock);
         }
     }
     char text[LANE_TEXT_SIZE];
@@ -252,7 +244,7 @@ static int judge_error(struct attempt *attempt, size_t index)
     struct lane *lane = attempt->lane;
     const struct resp_connection *reply = attempt->reader->connection;
     char problem[IMPORT_ERROR_SIZE];
-    describe(&reply->items[0], problem);
+    resp_info_copy(reply->items[0].bytes, problem, sizeof problem);
     const bool may_pass =
         resp_connection_may_retry(reply) || resp_connection_failed(reply, "NOSPACE");
     const bool is_alone = !halve_batch(lane);
@@ -283,7 +275,7 @@ static int judge_replies(struct attempt *attempt, const struct resp_connection *
         nested += (item->type == RESP_TYPE_ARRAY ? (size_t)item->number : 0) - (nested > 0);
         if (item->type == RESP_TYPE_ERROR) {
             char problem[IMPORT_ERROR_SIZE];
-            describe(item, problem);
+            resp_info_copy(item->bytes, problem, sizeof problem);
             /* Redis 7.0 accepts such an XSETID, and only a snapshot can carry its result. */
             const bool needs_snapshot = strstr(problem, "current max_deleted_entry_id") != NULL;
             return refuse(attempt, needs_snapshot ? Q_ESTALE : Q_ECORRUPT, index, problem);

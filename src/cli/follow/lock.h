@@ -7,8 +7,8 @@
 #define Q_CLI_FOLLOW_LOCK_H
 
 #include "cli/follow/checkpoint.h"
+#include "cli/import/import_state.h"
 
-#define IMPORT_LOCK_KEY        CHECKPOINT_PREFIX ":lock"
 #define IMPORT_LOCK_VALUE_SIZE 48
 /* Between two calls of import_lock_try. */
 #define IMPORT_LOCK_POLL_MS 50

@@ -20,11 +20,6 @@ static uint64_t number_of(struct bytes text)
     return bytes_to_int64(text, &number) && number > 0 ? (uint64_t)number : 0;
 }
 
-static void copy_text(char *out, size_t size, struct bytes text)
-{
-    (void)snprintf(out, size, "%.*s", (int)text.size, (const char *)text.data);
-}
-
 /* Returns its place among the known servers; KNOWN_MAX if there is no room. */
 static size_t remember(struct masters *masters, const char *address)
 {
@@ -33,7 +28,8 @@ static size_t remember(struct masters *masters, const char *address)
         place++;
     }
     if (place == masters->known_count && place < KNOWN_MAX) {
-        copy_text(masters->known[masters->known_count++], IMPORT_NAME_SIZE, bytes_of_text(address));
+        resp_info_copy(bytes_of_text(address), masters->known[masters->known_count++],
+                       IMPORT_NAME_SIZE);
     }
     return place;
 }
@@ -76,7 +72,7 @@ int masters_ask(struct masters *masters,
         }
     }
     char name[16];
-    copy_text(name, sizeof name, words[0]);
+    resp_info_copy(words[0], name, sizeof name);
     master->redis->options.timeout_ms = timeout_ms;
     const int result = redis_ask(master->redis, words, count, name);
     if (result == Q_OK) {
@@ -165,8 +161,8 @@ static int read_info(struct masters *masters, struct master *master, size_t *out
     const uint64_t former_end = number_of(resp_info_field(info, "second_repl_offset"));
     const uint64_t backlog_start =
         number_of(resp_info_field(info, "repl_backlog_first_byte_offset"));
-    copy_text(master->id, MASTER_ID_SIZE, resp_info_field(info, "master_replid"));
-    copy_text(master->former_id, MASTER_ID_SIZE, resp_info_field(info, "master_replid2"));
+    resp_info_copy(resp_info_field(info, "master_replid"), master->id, MASTER_ID_SIZE);
+    resp_info_copy(resp_info_field(info, "master_replid2"), master->former_id, MASTER_ID_SIZE);
     master->offset = number_of(resp_info_field(info, "master_repl_offset"));
     master->former_offset = former_end > 0 ? former_end - 1 : 0;
     master->backlog_offset = backlog_start > 0 ? backlog_start - 1 : UINT64_MAX;
@@ -208,7 +204,7 @@ static int list_masters(struct masters *masters, const char *contact, struct byt
         struct master master = {0};
         const struct redis_slots slots = redis_slots_of(&line);
         if (line.is_myself) {
-            copy_text(master.address, IMPORT_NAME_SIZE, bytes_of_text(contact));
+            resp_info_copy(bytes_of_text(contact), master.address, IMPORT_NAME_SIZE);
         } else {
             redis_node_address(&line, masters->options, master.address);
         }

@@ -70,7 +70,7 @@ int import_state_count_keys(struct cluster_session *reader, int64_t *out_count)
     bool is_denied = false;
     int result = cluster_session_ask_number(reader, "DBSIZE", out_count);
     if (result == Q_OK && *out_count > 0) {
-        result = try_command(reader, "EXISTS " IMPORT_MARKER "\r\n", &is_denied);
+        result = try_command(reader, IMPORT_COUNT_OWN_KEYS "\r\n", &is_denied);
         *out_count -= result == Q_OK && !is_denied ? reader->connection->items[0].number : 0;
     }
     return result;
