@@ -74,6 +74,7 @@ static struct disk_usage measure(void *context)
         violation_report(disk->scenario->violation, CHECKER, "node %u overflows its disk",
                          disk->id);
     }
+    disk_reuse_space(disk->storage.disk, minus_u64(disk->size, disk->stored));
     if (now_ms >= disk->compact_at_ms && files + disk->stored + live <= disk->size) {
         disk->compact_at_ms = now_ms + COMPACTION_MS;
         disk->stored = live;
@@ -284,7 +285,10 @@ static bool holds_key(const struct scenario *scenario, const struct node *node, 
     struct stored_version stored;
     if (route->leaderless != NULL &&
         stored_read(&route->leaderless->machine, pair.args[0], &stored) == Q_OK) {
-        holds = bytes_equal(stored.record.value, pair.args[1]);
+        /* Expired keys are not purged while a replica is down. */
+        const bool may_stay = scenario->absent != NODE_NONE && scenario->versions[key] == 0 &&
+                              stored.record.version.expires != 0;
+        holds = may_stay || bytes_equal(stored.record.value, pair.args[1]);
         stored_release(&route->leaderless->machine, &stored);
     } else if (route->replica != NULL && replica_is_running(route->replica) &&
                !replica_is_filling(route->replica)) {
@@ -418,19 +422,12 @@ static void await_return(struct scenario *scenario, node_id id)
 }
 
 /* A learner that cannot return must not keep another full node from returning. */
-static void await_all(struct scenario *scenario)
+static void await_present(struct scenario *scenario)
 {
-    const node_id absent = scenario->absent;
-    scenario->outages_left = 0;
     for (node_id id = 1; id <= scenario->count; id++) {
-        if (id != absent) {
+        if (id != scenario->absent) {
             await_return(scenario, id);
         }
-    }
-    if (absent != NODE_NONE) {
-        scenario->absent = NODE_NONE;
-        heal(scenario, &scenario->disks[absent]);
-        await_return(scenario, absent);
     }
 }
 
@@ -480,7 +477,13 @@ uint64_t small_disks_run(uint64_t seed, struct violation *violation)
         scenario->outages_left = scenario->small_count > 1 ? OUTAGES[seed % 4] : 0;
         delete_most(scenario);
     }
-    await_all(scenario);
+    scenario->outages_left = 0;
+    await_present(scenario);
+    if (scenario->absent != NODE_NONE) {
+        scenario->absent = NODE_NONE;
+        set_faults(scenario, false);
+        await_present(scenario);
+    }
     const uint64_t count = drops_count(scenario->drops);
     if (count > 0 && scenario->ward.options.version_max != 0) {
         violation_report(violation, CHECKER, "a replica is dropped before cluster version 5");

@@ -114,6 +114,15 @@ static void change_names(struct disk *disk, const struct change *change)
     names_apply(&disk->seen, change);
 }
 
+/* Makes the first `count` changes of names durable, and forgets the others. */
+static void keep_changes(struct disk *disk, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        names_apply(&disk->durable, &disk->changes[i]);
+    }
+    disk->change_count = 0;
+}
+
 struct inode *disk_inode_new(struct disk *disk)
 {
     struct inode *inode = heap_alloc(sizeof *inode);
@@ -462,11 +471,7 @@ static void drop_orphans(struct disk *disk)
 void disk_power_loss(struct disk *disk)
 {
     disk_kill(disk);
-    const size_t kept = (size_t)prng_below(&disk->prng, (uint64_t)disk->change_count + 1);
-    for (size_t i = 0; i < kept; i++) {
-        names_apply(&disk->durable, &disk->changes[i]);
-    }
-    disk->change_count = 0;
+    keep_changes(disk, (size_t)prng_below(&disk->prng, (uint64_t)disk->change_count + 1));
     drop_orphans(disk);
     disk->seen.count = 0;
     for (size_t i = 0; i < disk->durable.count; i++) {
@@ -541,6 +546,18 @@ uint64_t disk_open_count(const struct disk *disk)
 uint64_t disk_written_bytes(const struct disk *disk)
 {
     return disk->written_bytes;
+}
+
+void disk_reuse_space(struct disk *disk, uint64_t capacity)
+{
+    uint64_t allocated = 0;
+    for (const struct inode *inode = disk->inodes; inode != NULL; inode = inode->next) {
+        allocated += inode->image.cached.size;
+    }
+    if (allocated > capacity) {
+        keep_changes(disk, disk->change_count);
+        disk_collect(disk);
+    }
 }
 
 uint64_t disk_used_bytes(const struct disk *disk)

@@ -116,5 +116,8 @@ uint64_t disk_sync_count(const struct disk *disk);
 uint64_t disk_open_count(const struct disk *disk);
 uint64_t disk_written_bytes(const struct disk *disk);
 uint64_t disk_used_bytes(const struct disk *disk);
+/* Makes all names durable if the files, with those that a power loss could bring back, exceed
+ * `capacity`. A file system commits a deletion before it reuses the blocks. */
+void disk_reuse_space(struct disk *disk, uint64_t capacity);
 
 #endif

@@ -35,4 +35,19 @@ TEST(nodes_with_small_disks_drop_stale_replicas_safely_and_return)
     EXPECT(drops > 0 || only > 0);
 }
 
-TEST_MAIN(CASE(nodes_with_small_disks_drop_stale_replicas_safely_and_return))
+TEST(seeds_with_rare_events_pass)
+{
+    static const uint64_t SEEDS[] = {
+        594, /* A dropped learner stays down, is exchanged, and keeps keys from being purged. */
+        1738 /* The power fails after the space of a snapshot's deleted files was reused. */
+    };
+    log_configure(LOG_OFF, false);
+    for (size_t i = 0; i < sizeof SEEDS / sizeof SEEDS[0]; i++) {
+        struct violation violation = {0};
+        (void)small_disks_run(SEEDS[i], &violation);
+        EXPECT(!violation.found);
+    }
+}
+
+TEST_MAIN(CASE(nodes_with_small_disks_drop_stale_replicas_safely_and_return),
+          CASE(seeds_with_rare_events_pass))
