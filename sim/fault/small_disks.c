@@ -285,7 +285,7 @@ static bool holds_key(const struct scenario *scenario, const struct node *node, 
     struct stored_version stored;
     if (route->leaderless != NULL &&
         stored_read(&route->leaderless->machine, pair.args[0], &stored) == Q_OK) {
-        /* Expired keys are not purged while a replica is down. */
+        /* While a replica is down, expired values are freed only until no node lacks space. */
         const bool may_stay = scenario->absent != NODE_NONE && scenario->versions[key] == 0 &&
                               stored.record.version.expires != 0;
         holds = may_stay || bytes_equal(stored.record.value, pair.args[1]);

@@ -300,7 +300,8 @@ def absent_learner():
         learner, other = (4, 5) if " replica=4 " in demoted[0] else (5, 4)
         fleet.processes[learner].stop(signal.SIGKILL, LIMIT_S)
         wait_until(lambda: fleet.holds_model(other), LIMIT_S, "the other returns")
-        note("\n".join(fleet.events("replica_demoted|replica_dropped")))
+        expect(any(f" replica={other} " in line for line in fleet.events("replica_demoted")),
+               "the other node returned without a demotion")
         fleet.start(learner)
         fleet.await_return()
 

@@ -97,7 +97,7 @@ static uint64_t beats_allowed(const struct replica *leader, node_id id)
     return 1 + max_u64(beats, 1);
 }
 
-/* Higher is better: a running process, then room on its disk beside the data, then readiness. */
+/* Higher is better: a running process, then having both data and free space, then readiness. */
 static unsigned successor_rank(const struct replica *leader, node_id id)
 {
     const struct links *links = leader->groups->links;

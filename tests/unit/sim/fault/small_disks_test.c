@@ -15,6 +15,18 @@ static uint64_t number_of(const char *name, uint64_t otherwise)
     return (uint64_t)number;
 }
 
+/* Returns the number of drops. */
+static uint64_t run_seed(uint64_t seed, size_t *failures)
+{
+    struct violation violation = {0};
+    const uint64_t drops = small_disks_run(seed, &violation);
+    if (violation.found) {
+        ++*failures;
+        print_message("seed %llu: %s\n", (unsigned long long)seed, violation.reason);
+    }
+    return drops;
+}
+
 TEST(nodes_with_small_disks_drop_stale_replicas_safely_and_return)
 {
     const uint64_t only = number_of("SMALL_DISKS_SEED", 0);
@@ -23,31 +35,29 @@ TEST(nodes_with_small_disks_drop_stale_replicas_safely_and_return)
     uint64_t drops = 0;
     size_t failures = 0;
     for (uint64_t seed = only > 0 ? only : 1; seed <= last; seed++) {
-        struct violation violation = {0};
-        drops += small_disks_run(seed, &violation);
-        if (violation.found) {
-            failures++;
-            print_message("seed %llu: %s\n", (unsigned long long)seed, violation.reason);
-        }
+        drops += run_seed(seed, &failures);
     }
     print_message("# %llu replicas were dropped\n", (unsigned long long)drops);
     EXPECT(failures == 0);
     EXPECT(drops > 0 || only > 0);
 }
 
-TEST(seeds_with_rare_events_pass)
+TEST(a_full_voter_takes_the_place_of_a_dropped_learner_that_is_down)
 {
-    static const uint64_t SEEDS[] = {
-        594, /* A dropped learner stays down, is exchanged, and keeps keys from being purged. */
-        1738 /* The power fails after the space of a snapshot's deleted files was reused. */
-    };
+    size_t failures = 0;
     log_configure(LOG_OFF, false);
-    for (size_t i = 0; i < sizeof SEEDS / sizeof SEEDS[0]; i++) {
-        struct violation violation = {0};
-        (void)small_disks_run(SEEDS[i], &violation);
-        EXPECT(!violation.found);
-    }
+    EXPECT(run_seed(594, &failures) >= 2);
+    EXPECT(failures == 0);
+}
+
+TEST(a_power_loss_does_not_bring_back_files_whose_space_was_reused)
+{
+    size_t failures = 0;
+    log_configure(LOG_OFF, false);
+    EXPECT(run_seed(1738, &failures) == 0);
+    EXPECT(failures == 0);
 }
 
 TEST_MAIN(CASE(nodes_with_small_disks_drop_stale_replicas_safely_and_return),
-          CASE(seeds_with_rare_events_pass))
+          CASE(a_full_voter_takes_the_place_of_a_dropped_learner_that_is_down),
+          CASE(a_power_loss_does_not_bring_back_files_whose_space_was_reused))
