@@ -154,7 +154,14 @@ static void expect_same_plan(struct archive *all, struct archive *kept, uint64_t
     struct archive_plan wanted = {0};
     struct archive_plan got = {0};
     REQUIRE(archive_plan(all, at_ms, &wanted) == archive_plan(kept, at_ms, &got));
-    REQUIRE(memcmp(&wanted, &got, sizeof got) == 0);
+    REQUIRE(got.at_ms == wanted.at_ms && got.complete_ms == wanted.complete_ms);
+    REQUIRE(strcmp(got.base, wanted.base) == 0);
+    REQUIRE(got.base_number == wanted.base_number && got.base_ms == wanted.base_ms);
+    REQUIRE(strcmp(got.leaderless_base, wanted.leaderless_base) == 0);
+    REQUIRE(got.leaderless_ms == wanted.leaderless_ms);
+    REQUIRE(got.first_segment == wanted.first_segment && got.end_segment == wanted.end_segment);
+    REQUIRE(got.span == wanted.span && got.skips_empty == wanted.skips_empty);
+    REQUIRE(got.next_base_ms == wanted.next_base_ms && got.next_base_span == wanted.next_base_span);
 }
 
 TEST(retention_changes_the_plan_of_no_time_that_is_kept)

@@ -46,7 +46,11 @@ static void set(struct disk *disk, node_id at, const char *value)
 
 static void disk_open(struct disk *disk)
 {
-    *disk = (struct disk){.fetcher = {disk, is_slow, begin_try, end_try, start}};
+    *disk = (struct disk){.fetcher = {.context = disk,
+                                      .is_slow = is_slow,
+                                      .begin_try = begin_try,
+                                      .end_try = end_try,
+                                      .start = start}};
     list_init(&disk->fetches);
     world_open(&disk->world, 3);
     disk->at = world_settle(&disk->world);
