@@ -15,6 +15,15 @@ bool bytes_equal_word(struct bytes a, const char *upper)
     return upper[a.size] == '\0';
 }
 
+void bytes_to_text(struct bytes a, char *out, size_t size)
+{
+    const size_t length = a.size < size ? a.size : size - 1;
+    if (length > 0) {
+        memmove(out, a.data, length);
+    }
+    out[length] = '\0';
+}
+
 bool bytes_to_int64(struct bytes a, int64_t *out_value)
 {
     const bool negative = a.size > 0 && a.data[0] == '-';

@@ -61,6 +61,9 @@ static inline int bytes_compare(struct bytes a, struct bytes b)
 /* Equal to an ASCII word, ignoring case. `upper` must be in upper case. */
 bool bytes_equal_word(struct bytes a, const char *upper);
 
+/* Copies the bytes into a C string, truncated to fit. `size` is at least 1. */
+void bytes_to_text(struct bytes a, char *out, size_t size);
+
 /* Parses a whole decimal int64 in Redis' strict form: optional '-', no '+', no leading zeros, no
  * spaces. Returns false and leaves out_value alone otherwise. */
 bool bytes_to_int64(struct bytes a, int64_t *out_value);

@@ -68,8 +68,8 @@ static void learn_members(const struct cluster_session *session)
     for (size_t i = 3; i < reply->item_count && session->learns_members; i++) {
         char own[ENDPOINT_SIZE];
         char other[ENDPOINT_SIZE];
-        resp_info_copy(reply->items[2].bytes, own, sizeof own);
-        resp_info_copy(reply->items[i].bytes, other, sizeof other);
+        bytes_to_text(reply->items[2].bytes, own, sizeof own);
+        bytes_to_text(reply->items[i].bytes, other, sizeof other);
         locator_learn(session->locator, own, other);
     }
 }
@@ -80,7 +80,7 @@ static int identify(struct cluster_session *session)
     char id[CLUSTER_ID_TEXT_SIZE] = "";
     int result = prepare(session, "Q.IDENTITY", NULL, NULL);
     if (result == Q_OK && reply->item_count > 1) {
-        resp_info_copy(reply->items[1].bytes, id, sizeof id);
+        bytes_to_text(reply->items[1].bytes, id, sizeof id);
     } else if (result == Q_EINVAL) { /* Before 0.4.0, only users with +info can tell. */
         result = prepare(session, "INFO", "quorate", NULL);
         (void)resp_info_cluster_id(result == Q_OK ? reply->items[0].bytes : bytes_of_text(""), id);
@@ -209,7 +209,7 @@ int cluster_session_ask(struct cluster_session *session,
                 result == Q_OK && resp_connection_outcome(reply) == REPLY_OUTCOME_IN_DOUBT;
             if (result == Q_OK && is_answered &&
                 (resp_connection_may_retry(reply) || (take != NULL && !take(context, i, reply)))) {
-                resp_info_copy(reply->items[0].bytes, session->error, sizeof session->error);
+                bytes_to_text(reply->items[0].bytes, session->error, sizeof session->error);
                 is_answered = false;
             }
         }
@@ -230,7 +230,7 @@ int cluster_session_ask_number(struct cluster_session *session,
         return result;
     }
     if (session->connection->items[0].type != RESP_TYPE_INTEGER) {
-        resp_info_copy(session->connection->items[0].bytes, session->error, sizeof session->error);
+        bytes_to_text(session->connection->items[0].bytes, session->error, sizeof session->error);
         return Q_EINVAL;
     }
     *out_number = session->connection->items[0].number;
@@ -252,8 +252,8 @@ static bool write_once(struct cluster_session *session,
             continue;
         }
         if (result == Q_OK) {
-            resp_info_copy(session->connection->items[0].bytes, session->error,
-                           sizeof session->error);
+            bytes_to_text(session->connection->items[0].bytes, session->error,
+                          sizeof session->error);
         }
         if (result != Q_OK || resp_connection_may_retry(session->connection)) {
             resp_batch_add_written(&again, resp_batch_at(batch, i));

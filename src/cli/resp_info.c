@@ -1,7 +1,5 @@
 #include "cli/resp_info.h"
 
-#include <stdio.h>
-
 struct bytes resp_info_take(struct bytes *rest, char separator)
 {
     const struct bytes all = *rest;
@@ -24,11 +22,6 @@ struct bytes resp_info_field(struct bytes info, const char *name)
         }
     }
     return bytes_of_text("");
-}
-
-void resp_info_copy(struct bytes text, char *out, size_t size)
-{
-    (void)snprintf(out, size, "%.*s", (int)text.size, (const char *)text.data);
 }
 
 bool resp_info_cluster_id(struct bytes info, char out_id[CLUSTER_ID_TEXT_SIZE])

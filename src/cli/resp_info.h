@@ -13,8 +13,6 @@
 struct bytes resp_info_take(struct bytes *rest, char separator);
 /* The value of a field, borrowed from `info`; empty when there is no such field. */
 struct bytes resp_info_field(struct bytes info, const char *name);
-/* Copies a part of a reply into a string, truncated to fit. */
-void resp_info_copy(struct bytes text, char *out, size_t size);
 /* False when the server is no Quorate node. */
 bool resp_info_cluster_id(struct bytes info, char out_id[CLUSTER_ID_TEXT_SIZE]);
 

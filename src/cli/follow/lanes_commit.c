@@ -154,7 +154,7 @@ static int read_watch(struct attempt *attempt)
         reply = next_reply(attempt);
         if (reply != NULL && reply->items[0].type == RESP_TYPE_ERROR) {
             char problem[IMPORT_ERROR_SIZE];
-            resp_info_copy(reply->items[0].bytes, problem, sizeof problem);
+            bytes_to_text(reply->items[0].bytes, problem, sizeof problem);
             break_off(attempt, problem);
         }
         if (!attempt->is_active) {
@@ -163,7 +163,7 @@ static int read_watch(struct attempt *attempt)
         /* Before the last reply, only the lock's value is a bulk string. */
         if (reply != NULL && reply->items[0].type == RESP_TYPE_BULK &&
             i + 1 < attempt->reply_count) {
-            resp_info_copy(reply->items[0].bytes, attempt->lock, sizeof attempt->lock);
+            bytes_to_text(reply->items[0].bytes, attempt->lock, sizeof attempt->lock);
         }
     }
     char text[LANE_TEXT_SIZE];
@@ -244,7 +244,7 @@ static int judge_error(struct attempt *attempt, size_t index)
     struct lane *lane = attempt->lane;
     const struct resp_connection *reply = attempt->reader->connection;
     char problem[IMPORT_ERROR_SIZE];
-    resp_info_copy(reply->items[0].bytes, problem, sizeof problem);
+    bytes_to_text(reply->items[0].bytes, problem, sizeof problem);
     const bool may_pass =
         resp_connection_may_retry(reply) || resp_connection_failed(reply, "NOSPACE");
     const bool is_alone = !halve_batch(lane);
@@ -275,7 +275,7 @@ static int judge_replies(struct attempt *attempt, const struct resp_connection *
         nested += (item->type == RESP_TYPE_ARRAY ? (size_t)item->number : 0) - (nested > 0);
         if (item->type == RESP_TYPE_ERROR) {
             char problem[IMPORT_ERROR_SIZE];
-            resp_info_copy(item->bytes, problem, sizeof problem);
+            bytes_to_text(item->bytes, problem, sizeof problem);
             /* Redis 7.0 accepts such an XSETID, and only a snapshot can carry its result. */
             const bool needs_snapshot = strstr(problem, "current max_deleted_entry_id") != NULL;
             return refuse(attempt, needs_snapshot ? Q_ESTALE : Q_ECORRUPT, index, problem);

@@ -33,7 +33,7 @@ static int take_stored(struct import_lock *lock)
                                "the key " IMPORT_LOCK_KEY " of keyspace %s is no lock; delete it",
                                lock->target->first.label);
         }
-        resp_info_copy(reply->bytes, value, sizeof value);
+        bytes_to_text(reply->bytes, value, sizeof value);
     }
     if (strcmp(value, lock->stored) != 0) {
         memcpy(lock->stored, value, sizeof value);

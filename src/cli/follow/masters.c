@@ -28,8 +28,8 @@ static size_t remember(struct masters *masters, const char *address)
         place++;
     }
     if (place == masters->known_count && place < KNOWN_MAX) {
-        resp_info_copy(bytes_of_text(address), masters->known[masters->known_count++],
-                       IMPORT_NAME_SIZE);
+        bytes_to_text(bytes_of_text(address), masters->known[masters->known_count++],
+                      IMPORT_NAME_SIZE);
     }
     return place;
 }
@@ -72,7 +72,7 @@ int masters_ask(struct masters *masters,
         }
     }
     char name[16];
-    resp_info_copy(words[0], name, sizeof name);
+    bytes_to_text(words[0], name, sizeof name);
     master->redis->options.timeout_ms = timeout_ms;
     const int result = redis_ask(master->redis, words, count, name);
     if (result == Q_OK) {
@@ -161,8 +161,8 @@ static int read_info(struct masters *masters, struct master *master, size_t *out
     const uint64_t former_end = number_of(resp_info_field(info, "second_repl_offset"));
     const uint64_t backlog_start =
         number_of(resp_info_field(info, "repl_backlog_first_byte_offset"));
-    resp_info_copy(resp_info_field(info, "master_replid"), master->id, MASTER_ID_SIZE);
-    resp_info_copy(resp_info_field(info, "master_replid2"), master->former_id, MASTER_ID_SIZE);
+    bytes_to_text(resp_info_field(info, "master_replid"), master->id, MASTER_ID_SIZE);
+    bytes_to_text(resp_info_field(info, "master_replid2"), master->former_id, MASTER_ID_SIZE);
     master->offset = number_of(resp_info_field(info, "master_repl_offset"));
     master->former_offset = former_end > 0 ? former_end - 1 : 0;
     master->backlog_offset = backlog_start > 0 ? backlog_start - 1 : UINT64_MAX;
@@ -204,7 +204,7 @@ static int list_masters(struct masters *masters, const char *contact, struct byt
         struct master master = {0};
         const struct redis_slots slots = redis_slots_of(&line);
         if (line.is_myself) {
-            resp_info_copy(bytes_of_text(contact), master.address, IMPORT_NAME_SIZE);
+            bytes_to_text(bytes_of_text(contact), master.address, IMPORT_NAME_SIZE);
         } else {
             redis_node_address(&line, masters->options, master.address);
         }

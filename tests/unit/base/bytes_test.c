@@ -33,6 +33,18 @@ TEST(words_compare_without_case)
     EXPECT(!bytes_equal_word(bytes_of_text("gets"), "GET"));
 }
 
+TEST(copied_text_is_truncated_and_terminated)
+{
+    char text[4] = "xxx";
+    bytes_to_text(bytes_of("abcd", 2), text, sizeof text);
+    EXPECT(strcmp(text, "ab") == 0);
+    bytes_to_text(bytes_of("abcd", 4), text, sizeof text);
+    EXPECT(strcmp(text, "abc") == 0);
+    bytes_to_text(bytes_of(NULL, 0), text, sizeof text);
+    EXPECT(text[0] == '\0');
+}
+
 TEST_MAIN(CASE(integers_parse_only_in_the_strict_form),
           CASE(integers_print_what_they_parse),
-          CASE(words_compare_without_case))
+          CASE(words_compare_without_case),
+          CASE(copied_text_is_truncated_and_terminated))
