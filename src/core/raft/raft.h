@@ -221,8 +221,9 @@ int raft_propose(struct raft *raft, hlc_time hlc, struct bytes payload, raft_ind
  * Returns Q_OK and the entry's index; Q_ENOTLEADER; Q_EUNAVAILABLE before the first commit of this
  * term; Q_EPENDING while the last change is not committed; Q_EJOINT while a joint configuration is
  * in force; Q_EBUSY while leadership is transferred; Q_ELAGGING when a new voter is not yet a
- * learner that holds an entry of this term, unless the only learner trades places with a voter and
- * a majority holds one; Q_EINVAL, Q_EEXIST and Q_ETOOBIG as raft_configuration_change.
+ * learner that has acknowledged an entry of this term, unless the only learner trades places with a
+ * voter and a majority has acknowledged one; Q_EINVAL, Q_EEXIST and Q_ETOOBIG as
+ * raft_configuration_change. The caller accounts for replicas that have dropped their logs since.
  * Room in the ring is the caller's duty. */
 int raft_propose_configuration(struct raft *raft,
                                hlc_time hlc,

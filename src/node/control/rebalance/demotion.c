@@ -70,9 +70,12 @@ static void extend_turn(struct demotion *demotion, const struct replica *leader)
     demotion->turn_until_ms = ctx->now_ms + (uint64_t)TURN_TIMEOUTS * ctx->options.election_max_ms;
 }
 
-/* Makes `node` the only learner. Another replica that is a learner votes again. */
-static bool demote(struct replica *leader, const struct cluster_shard *shard, node_id node)
+/* Makes the asking node the only learner. Another replica that is a learner votes again. */
+static bool demote(struct demotion *demotion,
+                   struct replica *leader,
+                   const struct cluster_shard *shard)
 {
+    const node_id node = demotion->node;
     const struct raft_configuration *now = &leader->raft.configuration;
     struct raft_configuration next = {.learners = {node}, .learner_count = 1};
     node_id members[REPLICAS_MAX];
@@ -87,6 +90,7 @@ static bool demote(struct replica *leader, const struct cluster_shard *shard, no
     if (replica_change_members(leader, &next, &index) != Q_OK) {
         return false;
     }
+    extend_turn(demotion, leader);
     log_event(LOG_WARN, "replica_demoted", "group=%u replica=%u index=%llu", leader->group, node,
               (unsigned long long)index);
     return true;
@@ -155,11 +159,11 @@ bool demotion_step(struct demotion *demotion, struct control *control, struct re
         !has_current_majority(demotion, control, raft, shard)) {
         return false;
     }
-    extend_turn(demotion, leader);
     if (raft_configuration_has_voter(&raft->configuration, demotion->node)) {
         /* A move ends without this replica's help, but would wait for it as a learner. */
-        return !cluster_shard_is_moving(shard) && demote(leader, shard, demotion->node);
+        return !cluster_shard_is_moving(shard) && demote(demotion, leader, shard);
     }
+    extend_turn(demotion, leader);
     grant(demotion, control->links, raft);
     if (demotion->repeats >= REPEATS_MAX && raft->log.last_index == raft->commit_index) {
         checksum_propose(leader);
