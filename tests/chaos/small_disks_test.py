@@ -290,8 +290,8 @@ def shrunk():
         fleet.await_return()
 
 
-@case("with five replicas, a full node returns while another is down as a learner", long_only=True)
-def absent_learner():
+def kill_learner():
+    """False if the learner was promoted before the kill, so that no exchange was needed."""
     with fleet_on([400, 400, 400, 64, 64], 1) as fleet:
         write_mib(fleet, 60)
         wait_until(lambda: fleet.needed_mib(4) and fleet.needed_mib(5), LIMIT_S, "two need space")
@@ -300,10 +300,31 @@ def absent_learner():
         learner, other = (4, 5) if " replica=4 " in demoted[0] else (5, 4)
         fleet.processes[learner].stop(signal.SIGKILL, LIMIT_S)
         wait_until(lambda: fleet.holds_model(other), LIMIT_S, "the other returns")
-        expect(any(f" replica={other} " in line for line in fleet.events("replica_demoted")),
-               "the other node returned without a demotion")
+        changes = sorted(fleet.events("replica_demoted|members_change"))  # By time.
         fleet.start(learner)
         fleet.await_return()
+        return any(f" replica={other} " in line for line in changes[1:2])
+
+
+@case("with five replicas, a full node returns while another is down as a learner", long_only=True)
+def absent_learner():
+    expect(any(kill_learner() for _ in range(5)), "no voter took the learner's place")
+
+
+@case("shards take deletions after the replication factor is lowered while a node is full",
+      long_only=True)
+def fewer_replicas():
+    with fleet_on([400, 400, 64], 3) as fleet:
+        write_mib(fleet, 60)
+        wait_until(lambda: fleet.needed_mib(3), LIMIT_S, "node 3 needs space")
+        equal(fleet.cli("keyspace", "alter", "default", "--rf", "2")[0], 0)
+        wait_until(lambda: len(set(re.findall(r"group=(\d+) voters=2 ",
+                                              "".join(fleet.events("members_change"))))) == 3,
+                   LIMIT_S, "every shard shrinks")
+        delete(fleet, random.Random(1), 5)
+        wait_until(lambda: "moving" not in fleet.cli("status")[1], LIMIT_S, "the moves end")
+        fleet.write(1, RAFT, {f"new{i}": (i, 100) for i in range(20)})
+        wait_until(lambda: fleet.holds_model(3), LIMIT_S, "node 3 serves all writes")
 
 
 @case("copies that exceed a follower's disk do not stop it", long_only=True)

@@ -40,6 +40,8 @@ struct planner_view {
     uint64_t silent_ms[CLUSTER_NODES_MAX];
     /* By place: it has just been asked and has not answered. It gets no new replica. */
     bool is_unresponsive[CLUSTER_NODES_MAX];
+    /* By place: it is below its disk reserve, so its replicas may be far behind. */
+    bool is_disk_low[CLUSTER_NODES_MAX];
     /* Silent for this long: moves to it are given up, and it is replaced as a voter of group 0.
      * Not 0. */
     uint64_t dead_after_ms;

@@ -72,7 +72,8 @@ struct placing_job {
     uint64_t target_about; /* The version of the shard's entry with the present target, ... */
     uint64_t target_at_ms; /* ... and when this leader first saw it. */
     uint64_t wait_until_ms;
-    raft_index seen_commit; /* At the last look; 0 = there was none. */
+    raft_index target_commit; /* The commit index at target_at_ms. */
+    raft_index seen_commit;   /* At the last look; 0 = there was none. */
     uint64_t seen_at_ms;
     raft_index archive_index; /* The new voters have the log from here on; 0 = not noted yet. */
     uint64_t archive_until_ms;
@@ -323,18 +324,21 @@ static bool next_members(const struct placing_job *job,
 }
 
 /* A joint configuration needs a majority of the new voters, and cannot be taken back without it.
- * They must have answered since this leader saw the target, because one may have just died. */
+ * They must have answered since this leader saw the target, because one may have just died.
+ * They must also hold what was committed then, because a full node answers but takes no entries. */
 static bool hears_majority(const struct placing_job *job, const struct raft_configuration *next)
 {
     const struct replica *replica = job->replica;
     const bool is_adding_learners = next->learner_count > 0;
     const uint64_t since_ms = is_adding_learners ? 0 : job->target_at_ms;
+    const raft_index needed = is_adding_learners ? 0 : job->target_commit;
     const struct node_context *ctx = replica->ctx;
     size_t heard = 0;
     for (size_t i = 0; i < next->voter_count; i++) {
         const struct raft_progress *progress = raft_progress_of(&replica->raft, next->voters[i]);
         heard += next->voters[i] == ctx->self ||
                  (progress != NULL && progress->heard_at_ms > since_ms &&
+                  progress->match_index >= needed &&
                   ctx->now_ms < progress->heard_at_ms + ctx->options.election_min_ms);
     }
     return 2 * heard > next->voter_count;
@@ -442,6 +446,7 @@ static void step(struct control *control, struct replica *replica)
     if (job->target_about != shard->changed) {
         job->target_about = shard->changed;
         job->target_at_ms = replica->ctx->now_ms;
+        job->target_commit = raft->commit_index;
     }
     if (job->state != JOB_READY || replica->ctx->now_ms < job->wait_until_ms || !may_act(replica)) {
         return;

@@ -12,6 +12,7 @@
 #include "node/control/rebalance/resharding.h"
 #include "node/control/state.h"
 #include "node/links/peers.h"
+#include "node/raft/disk_space.h"
 #include "node/raft/groups.h"
 #include "node/raft/liveness.h"
 #include "node/raft/replica.h"
@@ -96,6 +97,7 @@ static void look_around(const struct control *control, uint64_t since_ms, struct
         out->silent_ms[i] = silent_ms < most_ms ? silent_ms : most_ms;
         const struct peer *peer = links_peer(control->links, map->nodes[i].id);
         out->refill_grace_ms[i] = peer != NULL ? peer->control->refill_grace_ms : 0;
+        out->is_disk_low[i] = node_disk_level(control->groups, map->nodes[i].id) != DISK_OK;
     }
 }
 

@@ -321,6 +321,25 @@ static enum world_verdict lose_entries(struct world *of, const struct world_mess
     return WORLD_PASS;
 }
 
+TEST(a_group_does_not_shrink_onto_a_voter_that_answers_but_takes_no_entries)
+{
+    open_world(3, 1, 3);
+    const node_id leader = wait_for_leader(1);
+    node_id wanted[] = {leader, world_other(&world, leader, root_leader(&world))};
+    write_keys(leader, 10, "u");
+    world.judge = lose_entries;
+    world.judge_context = &wanted[1];
+    write_keys(leader, 10, "v");
+    set_target(1, wanted, 2);
+    world_run_for(&world, 3000);
+    EXPECT(are_members(1, (node_id[]){1, 2, 3}, 3));
+    write_keys(leader, 10, "w");
+    world.judge = NULL;
+    EXPECT(wait_in_force(1, wanted, 2));
+    expect_keys(wanted[1], 10, "w");
+    world_close(&world);
+}
+
 TEST(a_placement_is_not_reported_before_its_members_are_committed)
 {
     open_world(5, 1, 3);
@@ -446,6 +465,7 @@ TEST_MAIN(CASE(a_group_moves_to_its_target_with_all_it_holds),
           CASE(a_target_is_reached_though_a_member_is_dead),
           CASE(a_target_that_is_given_up_leaves_nothing_behind),
           CASE(the_move_goes_on_under_the_next_leader),
+          CASE(a_group_does_not_shrink_onto_a_voter_that_answers_but_takes_no_entries),
           CASE(a_placement_is_not_reported_before_its_members_are_committed),
           CASE(who_is_kept_votes_all_the_time),
           CASE(who_comes_votes_when_it_holds_what_was_committed),
