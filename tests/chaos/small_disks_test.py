@@ -301,9 +301,11 @@ def kill_learner():
         fleet.processes[learner].stop(signal.SIGKILL, LIMIT_S)
         wait_until(lambda: fleet.holds_model(other), LIMIT_S, "the other returns")
         changes = sorted(fleet.events("replica_demoted|members_change"))  # By time.
+        expect(any(f" replica={other} " in line for line in changes),
+               "the other node returned without a demotion")
         fleet.start(learner)
         fleet.await_return()
-        return any(f" replica={other} " in line for line in changes[1:2])
+        return "members_change" not in changes[1]
 
 
 @case("with five replicas, a full node returns while another is down as a learner", long_only=True)
@@ -311,20 +313,44 @@ def absent_learner():
     expect(any(kill_learner() for _ in range(5)), "no voter took the learner's place")
 
 
-@case("shards take deletions after the replication factor is lowered while a node is full",
-      long_only=True)
+def await_two_voters(fleet, shard_count):
+    def has_shrunk():
+        changes = "".join(fleet.events("members_change"))
+        return all(f"group={group + 1} voters=2 learners=0" in changes
+                   for group in range(shard_count))
+    wait_until(has_shrunk, LIMIT_S, "every shard shrinks")
+
+
+def await_moves_and_write(fleet):
+    wait_until(lambda: "every shard has a leader" in (status := fleet.cli("status")[1])
+               and "moving" not in status, LIMIT_S, "the moves end")
+    fleet.write(1, RAFT, {f"new{i}": (i, 100) for i in range(20)})
+    wait_until(lambda: fleet.holds_model(3), LIMIT_S, "node 3 serves all writes")
+
+
+@case("a lower replication factor drops the replicas of a full node", long_only=True)
 def fewer_replicas():
     with fleet_on([400, 400, 64], 3) as fleet:
         write_mib(fleet, 60)
         wait_until(lambda: fleet.needed_mib(3), LIMIT_S, "node 3 needs space")
         equal(fleet.cli("keyspace", "alter", "default", "--rf", "2")[0], 0)
-        wait_until(lambda: len(set(re.findall(r"group=(\d+) voters=2 ",
-                                              "".join(fleet.events("members_change"))))) == 3,
-                   LIMIT_S, "every shard shrinks")
+        await_two_voters(fleet, 3)
         delete(fleet, random.Random(1), 5)
-        wait_until(lambda: "moving" not in fleet.cli("status")[1], LIMIT_S, "the moves end")
-        fleet.write(1, RAFT, {f"new{i}": (i, 100) for i in range(20)})
-        wait_until(lambda: fleet.holds_model(3), LIMIT_S, "node 3 serves all writes")
+        await_moves_and_write(fleet)
+
+
+@case("a drain that needs a full node allows deletions, and ends after them", long_only=True)
+def drain_onto_full_node():
+    with fleet_on([400, 400, 64], 1) as fleet:
+        for keyspace in "default", "loose":
+            equal(fleet.cli("keyspace", "alter", keyspace, "--rf", "all")[0], 0)
+        write_mib(fleet, 80)
+        wait_until(lambda: fleet.needed_mib(3), LIMIT_S, "node 3 needs space")
+        equal(fleet.cli("member", "drain", "2", "--no-wait")[0], 0)
+        wait_until(lambda: "moving" in fleet.cli("status")[1], LIMIT_S, "the drain begins")
+        delete(fleet, random.Random(1), 5)
+        await_two_voters(fleet, 1)
+        await_moves_and_write(fleet)
 
 
 @case("copies that exceed a follower's disk do not stop it", long_only=True)

@@ -223,7 +223,7 @@ int raft_propose(struct raft *raft, hlc_time hlc, struct bytes payload, raft_ind
  * in force; Q_EBUSY while leadership is transferred; Q_ELAGGING when a new voter is not yet a
  * learner that has acknowledged an entry of this term, unless the only learner trades places with a
  * voter and a majority has acknowledged one; Q_EINVAL, Q_EEXIST and Q_ETOOBIG as
- * raft_configuration_change. The caller accounts for replicas that have dropped their logs since.
+ * raft_configuration_change. The caller must check that this majority still has its logs.
  * Room in the ring is the caller's duty. */
 int raft_propose_configuration(struct raft *raft,
                                hlc_time hlc,

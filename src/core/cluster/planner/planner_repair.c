@@ -23,13 +23,13 @@ static uint64_t surplus_of(const struct planner *planner,
     const uint32_t excess = planner_is_ranked(planner, shard)
                                 ? UINT32_MAX - planner_rank(planner, shard, place)
                                 : node->load;
-    return (uint64_t)!node->may_keep << (drops_leavers_first ? 62 : 59) |
-           (uint64_t)planner->is_silent[place] << 61 |
-           (uint64_t)planner->view->is_disk_low[place] << 60 | crowd << 40 | excess;
+    return (uint64_t)!node->may_keep << (drops_leavers_first ? 62 : 60) |
+           (uint64_t)planner->is_silent[place] << 61 | crowd << 40 |
+           (uint64_t)planner->view->is_disk_low[place] << 39 | excess;
 }
 
-/* The member that the shard can do without best: a silent, full or leaving one, else of the most
- * crowded zone the most loaded node. */
+/* The member that the shard can do without best: a silent or leaving one, else of the most crowded
+ * zone a full node, or the most loaded one. */
 static size_t superfluous(const struct planner *planner,
                           const struct cluster_shard *shard,
                           const struct cluster_members *members,

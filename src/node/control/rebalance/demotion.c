@@ -42,6 +42,25 @@ static bool has_current_majority(const struct demotion *demotion,
     return 2 * count > factor && 2 * count > raft->configuration.voter_count;
 }
 
+/* A move would wait for the asking voter as a learner. That costs nothing if the target has no
+ * majority without it, because the move is then waiting for it already. */
+static bool would_delay_move(const struct demotion *demotion,
+                             const struct control *control,
+                             const struct raft *raft,
+                             const struct cluster_shard *shard)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < shard->target.count; i++) {
+        const node_id id = shard->target.nodes[i];
+        count += id == control->ctx->self ||
+                 !raft_configuration_has_voter(&raft->configuration, id) ||
+                 (id != demotion->node &&
+                  raft_progress_of(raft, id)->match_index >= demotion->commit_index);
+    }
+    return cluster_shard_is_moving(shard) &&
+           (raft->configuration.learner_count > 0 || 2 * count > shard->target.count);
+}
+
 /* Only one replica at a time is a learner: three voters of five would commit on two disks. A voter
  * may take the place of a learner whose turn is over. Otherwise two full nodes that are learners of
  * different shards could wait for each other. */
@@ -160,8 +179,7 @@ bool demotion_step(struct demotion *demotion, struct control *control, struct re
         return false;
     }
     if (raft_configuration_has_voter(&raft->configuration, demotion->node)) {
-        /* A move ends without this replica's help, but would wait for it as a learner. */
-        return !cluster_shard_is_moving(shard) && demote(demotion, leader, shard);
+        return !would_delay_move(demotion, control, raft, shard) && demote(demotion, leader, shard);
     }
     extend_turn(demotion, leader);
     grant(demotion, control->links, raft);

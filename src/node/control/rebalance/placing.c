@@ -7,6 +7,7 @@
 #include "base/os/log.h"
 #include "db/reply.h"
 #include "node/context/context.h"
+#include "node/control/health/lag.h"
 #include "node/control/rebalance/demotion.h"
 #include "node/control/rebalance/leader_transfer.h"
 #include "node/control/rebalance/private.h"
@@ -72,9 +73,10 @@ struct placing_job {
     uint64_t target_about; /* The version of the shard's entry with the present target, ... */
     uint64_t target_at_ms; /* ... and when this leader first saw it. */
     uint64_t wait_until_ms;
-    raft_index target_commit; /* The commit index at target_at_ms. */
-    raft_index seen_commit;   /* At the last look; 0 = there was none. */
+    raft_index seen_commit; /* At the last look; 0 = there was none. */
     uint64_t seen_at_ms;
+    raft_index recent_commit; /* A voter that lacks this entry is behind. */
+    uint64_t recent_until_ms;
     raft_index archive_index; /* The new voters have the log from here on; 0 = not noted yet. */
     uint64_t archive_until_ms;
 };
@@ -252,6 +254,10 @@ static bool has_caught_up(const struct placing_job *job, node_id id)
 
 static void note_commit(struct placing_job *job)
 {
+    if (job->control->ctx->now_ms >= job->recent_until_ms) {
+        job->recent_commit = job->replica->raft.commit_index;
+        job->recent_until_ms = job->control->ctx->now_ms + LAG_MS_MAX;
+    }
     job->seen_commit = job->replica->raft.commit_index;
     job->seen_at_ms = job->control->ctx->now_ms;
 }
@@ -325,13 +331,13 @@ static bool next_members(const struct placing_job *job,
 
 /* A joint configuration needs a majority of the new voters, and cannot be taken back without it.
  * They must have answered since this leader saw the target, because one may have just died.
- * They must also hold what was committed then, because a full node answers but takes no entries. */
-static bool hears_majority(const struct placing_job *job, const struct raft_configuration *next)
+ * They must also keep up, because a full node answers but may refuse entries. */
+static bool could_commit(const struct placing_job *job, const struct raft_configuration *next)
 {
     const struct replica *replica = job->replica;
     const bool is_adding_learners = next->learner_count > 0;
     const uint64_t since_ms = is_adding_learners ? 0 : job->target_at_ms;
-    const raft_index needed = is_adding_learners ? 0 : job->target_commit;
+    const raft_index needed = is_adding_learners ? 0 : job->recent_commit;
     const struct node_context *ctx = replica->ctx;
     size_t heard = 0;
     for (size_t i = 0; i < next->voter_count; i++) {
@@ -390,7 +396,7 @@ static void take_step(struct placing_job *job, const struct raft_configuration *
         return;
     }
     raft_wake(&replica->raft, ctx->now_ms);
-    if (!hears_majority(job, &next)) {
+    if (!could_commit(job, &next)) {
         replica_touch(replica); /* A group that was quiet sends heartbeats again. */
         return;
     }
@@ -446,7 +452,6 @@ static void step(struct control *control, struct replica *replica)
     if (job->target_about != shard->changed) {
         job->target_about = shard->changed;
         job->target_at_ms = replica->ctx->now_ms;
-        job->target_commit = raft->commit_index;
     }
     if (job->state != JOB_READY || replica->ctx->now_ms < job->wait_until_ms || !may_act(replica)) {
         return;
