@@ -6,6 +6,7 @@
 #include "node/control/health/replica_health.h"
 #include "node/control/state.h"
 #include "node/links/peers.h"
+#include "node/raft/disk_space.h"
 
 /* A replica that ignores so many grants may hold their entry, and needs a newer one. */
 #define REPEATS_MAX 8
@@ -43,7 +44,7 @@ static bool has_current_majority(const struct demotion *demotion,
 }
 
 /* A move would wait for the asking voter as a learner. That costs nothing if the target has no
- * majority without it, because the move is then waiting for it already. */
+ * majority without full nodes, because the move is then waiting already. */
 static bool would_delay_move(const struct demotion *demotion,
                              const struct control *control,
                              const struct raft *raft,
@@ -52,10 +53,7 @@ static bool would_delay_move(const struct demotion *demotion,
     size_t count = 0;
     for (size_t i = 0; i < shard->target.count; i++) {
         const node_id id = shard->target.nodes[i];
-        count += id == control->ctx->self ||
-                 !raft_configuration_has_voter(&raft->configuration, id) ||
-                 (id != demotion->node &&
-                  raft_progress_of(raft, id)->match_index >= demotion->commit_index);
+        count += id != demotion->node && node_disk_level(control->groups, id) == DISK_OK;
     }
     return cluster_shard_is_moving(shard) &&
            (raft->configuration.learner_count > 0 || 2 * count > shard->target.count);

@@ -1,4 +1,4 @@
-/* core/cluster/planner: repairs of shards whose list of abandoned nodes is full. */
+/* core/cluster/planner: single repairs of shards with abandoned, silent or full nodes. */
 #include "core/cluster/planner/planner.h"
 #include "harness/cluster_maps.h"
 #include "harness/test.h"
@@ -36,4 +36,24 @@ TEST(a_repair_that_is_put_off_adds_no_load_to_its_node)
     EXPECT(found == 2);
 }
 
-TEST_MAIN(CASE(a_repair_that_is_put_off_adds_no_load_to_its_node))
+TEST(a_shard_that_shrinks_drops_full_members_after_silent_ones)
+{
+    maps_init(&map, 3, 0, 3, 3);
+    map.keyspaces[0].replication = 2;
+    for (size_t full = 0; full < 3; full++) {
+        for (size_t has_silent = 0; has_silent < 2; has_silent++) {
+            const size_t dropped = (full + has_silent) % 3;
+            struct planner_view view = {.dead_after_ms = 10000, .moves_max = 16};
+            view.is_disk_low[full] = true;
+            view.is_unresponsive[dropped] = has_silent;
+            planner_plan(&map, &view, &plan);
+            EXPECT(plan.target_count == 3);
+            for (size_t i = 0; i < plan.target_count; i++) {
+                EXPECT(!cluster_members_have(&plan.targets[i].members, map.nodes[dropped].id));
+            }
+        }
+    }
+}
+
+TEST_MAIN(CASE(a_repair_that_is_put_off_adds_no_load_to_its_node),
+          CASE(a_shard_that_shrinks_drops_full_members_after_silent_ones))

@@ -381,23 +381,6 @@ TEST(a_group_that_shrinks_drops_its_silent_members)
     EXPECT(map.root.replicas.count == 1 && map.root.replicas.nodes[0] == 2 && load_of(2) == 6);
 }
 
-TEST(a_shard_that_shrinks_drops_full_members_after_silent_ones)
-{
-    for (size_t full = 0; full < 3; full++) {
-        for (size_t has_silent = 0; has_silent < 2; has_silent++) {
-            const size_t dropped = (full + has_silent) % 3;
-            begin(3, 0, 3, 3);
-            view.is_disk_low[full] = true;
-            view.is_unresponsive[dropped] = has_silent;
-            set_replication(2);
-            EXPECT(propose() == 3);
-            for (size_t i = 0; i < map.shard_count; i++) {
-                EXPECT(!cluster_members_have(&map.shards[i].target, map.nodes[dropped].id));
-            }
-        }
-    }
-}
-
 TEST(a_shrink_whose_only_voter_dies_gets_another_target)
 {
     begin(3, 0, 1, 3);
@@ -799,7 +782,6 @@ TEST_MAIN(
     CASE(other_nodes_take_the_seats_of_a_replacement_that_is_dead_or_drained),
     CASE(nothing_moves_to_a_node_that_has_not_answered),
     CASE(a_group_that_shrinks_drops_its_silent_members),
-    CASE(a_shard_that_shrinks_drops_full_members_after_silent_ones),
     CASE(a_shrink_whose_only_voter_dies_gets_another_target),
     CASE(a_group_does_not_wait_to_get_back_to_a_dead_node_that_it_may_have_dropped),
     CASE(a_group_does_not_wait_for_a_dead_leaver_that_an_earlier_shrink_may_have_dropped),
