@@ -36,22 +36,26 @@ TEST(a_repair_that_is_put_off_adds_no_load_to_its_node)
     EXPECT(found == 2);
 }
 
+static void expect_dropped(void **state_, const struct planner_view *view, size_t place)
+{
+    planner_plan(&map, view, &plan);
+    EXPECT(plan.target_count == 3);
+    for (size_t i = 0; i < plan.target_count; i++) {
+        EXPECT(!cluster_members_have(&plan.targets[i].members, map.nodes[place].id));
+    }
+}
+
 TEST(a_shard_that_shrinks_drops_full_members_after_silent_ones)
 {
     maps_init(&map, 3, 0, 3, 3);
     map.keyspaces[0].replication = 2;
     for (size_t full = 0; full < 3; full++) {
-        for (size_t has_silent = 0; has_silent < 2; has_silent++) {
-            const size_t dropped = (full + has_silent) % 3;
-            struct planner_view view = {.dead_after_ms = 10000, .moves_max = 16};
-            view.is_disk_low[full] = true;
-            view.is_unresponsive[dropped] = has_silent;
-            planner_plan(&map, &view, &plan);
-            EXPECT(plan.target_count == 3);
-            for (size_t i = 0; i < plan.target_count; i++) {
-                EXPECT(!cluster_members_have(&plan.targets[i].members, map.nodes[dropped].id));
-            }
-        }
+        const size_t silent = (full + 1) % 3;
+        struct planner_view view = {.dead_after_ms = 10000, .moves_max = 16};
+        view.is_disk_low[full] = true;
+        expect_dropped(state_, &view, full);
+        view.is_unresponsive[silent] = true;
+        expect_dropped(state_, &view, silent);
     }
 }
 
