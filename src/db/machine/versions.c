@@ -147,30 +147,29 @@ static void delete_version(struct machine *machine,
 static int forget(struct machine *machine,
                   struct bytes key,
                   uint64_t at_ms,
-                  hlc_time stable,
-                  stored_forget_fn tell,
-                  void *context)
+                  struct stored_purge *purge)
 {
     struct stored_version stored;
     const int err = stored_read(machine, key, &stored);
     if (err != Q_OK) {
         return err;
     }
-    const bool matches = purge_ms(&stored.record.version) == at_ms;
-    if (matches && version_may_be_purged(&stored.record.version, stable, false)) {
+    if (purge_ms(&stored.record.version) != at_ms) {
+        expiry_move(machine, key, at_ms, 0);
+        purge->stale_count++;
+    } else if (version_may_be_purged(&stored.record.version, purge->stable, false)) {
         Q_MARK(LEADERLESS_PURGED);
         delete_version(machine, key, &stored.record);
-        tell(context, &stored.record);
+        purge->tell(purge->context, &stored.record);
     }
     stored_release(machine, &stored);
-    return matches ? Q_OK : Q_ECORRUPT;
+    return Q_OK;
 }
 
-int stored_purge(
-    struct machine *machine, hlc_time stable, size_t limit, stored_forget_fn tell, void *context)
+int stored_purge(struct machine *machine, struct stored_purge *purge)
 {
     struct shard_meta *meta = &machine->meta;
-    const uint64_t stable_ms = hlc_to_ms(stable);
+    const uint64_t stable_ms = hlc_to_ms(purge->stable);
     if (meta->expiring_count == 0 || meta->expiring_from_ms > stable_ms) {
         return Q_OK;
     }
@@ -189,10 +188,10 @@ int stored_purge(
         struct bytes key;
         if (!storage_key_expiry_split(ops->iterator_key(iterator), &ms, &key)) {
             err = Q_ECORRUPT;
-        } else if (ms > stable_ms || looked_at == limit) {
+        } else if (ms > stable_ms || looked_at == purge->limit) {
             next_ms = ms;
         } else {
-            err = forget(machine, key, ms, stable, tell, context);
+            err = forget(machine, key, ms, purge);
             looked_at++;
         }
     }

@@ -46,11 +46,19 @@ void stored_write(struct machine *machine,
                   const struct leaderless_record *record,
                   const struct leaderless_record *before);
 
+struct stored_purge {
+    hlc_time stable;
+    size_t limit;
+    void (*tell)(void *context, const struct leaderless_record *record);
+    void *context;
+    /* Result: EXPIRY rows that were removed because they did not match their keys. Only damage
+     * leaves such rows. */
+    size_t stale_count;
+};
+
 /* Forgets up to `limit` keys that are gone for everybody (version_may_be_purged). The overlay must
  * be empty, and is committed. Tells of each. */
-typedef void (*stored_forget_fn)(void *context, const struct leaderless_record *record);
-int stored_purge(
-    struct machine *machine, hlc_time stable, size_t limit, stored_forget_fn tell, void *context);
+int stored_purge(struct machine *machine, struct stored_purge *purge);
 
 /* Visits a group's versions from *place on, until `visit` returns false or so
  * many keys were looked at. *place is then the one to go on from, 0 at the end. */

@@ -31,7 +31,7 @@ void leaderless_feed_note(struct leaderless_replica *replica,
                           const struct version *before,
                           const struct leaderless_record *news,
                           const struct version *after);
-/* A stored_forget_fn; the context is the replica. */
+/* For stored_purge.tell; the context is the replica. */
 void leaderless_feed_note_purged(void *context, const struct leaderless_record *record);
 /* Answers the waiting requests for which there are changes. */
 void leaderless_feed_wake(struct leaderless_replica *replica);

@@ -13,6 +13,7 @@
 #include "node/leaderless/moves/predecessor.h"
 #include "node/leaderless/moves/successor.h"
 #include "node/leaderless/private.h"
+#include "node/leaderless/repair/scrub.h"
 #include "node/leaderless/repair/transfer.h"
 #include "node/leaderless/rounds/rounds.h"
 #include "node/links/peers.h"
@@ -379,14 +380,18 @@ void leaderless_shards_report(struct leaderless_shards *shards)
         struct leaderless_replica *replica = LIST_ITEM(link, struct leaderless_replica, link);
         const hlc_time low = report_replica(replica);
         report.low = low < report.low ? low : report.low;
-        const int err = transfer_has_pending_pages(replica)
-                            ? Q_OK
-                            : stored_purge(&replica->machine,
-                                           leaderless_purge_time(shards, shards->stable.time),
-                                           PURGE_MAX, leaderless_feed_note_purged, replica);
+        struct stored_purge purge = {.stable = leaderless_purge_time(shards, shards->stable.time),
+                                     .limit = PURGE_MAX,
+                                     .tell = leaderless_feed_note_purged,
+                                     .context = replica};
+        const int err =
+            transfer_has_pending_pages(replica) ? Q_OK : stored_purge(&replica->machine, &purge);
         if (err != Q_OK) {
             node_fail_storage(shards->ctx, err, "forgetting deleted keys in db/ failed");
             return;
+        }
+        if (purge.stale_count > 0) {
+            scrub_note_stale_index(replica, purge.stale_count);
         }
         const uint64_t due_ms = leaderless_purge_due_ms(replica);
         if (due_ms != 0 && (shards->clean_at_ms == 0 || due_ms < shards->clean_at_ms)) {

@@ -499,6 +499,16 @@ static void send_answer(void *owner, int err)
     drop_answers(replica, answer->to);
 }
 
+void scrub_note_stale_index(struct leaderless_replica *replica, size_t count)
+{
+    replica->shards->scrubs.repairs += count;
+    log_event(LOG_ERROR, "copy_repaired",
+              "shard=%u keys=%zu reason=\"the expiry index did not match these keys\"",
+              replica->group, count);
+    replica->checks.is_open = true;
+    scrub_schedule(replica);
+}
+
 void scrub_asked(struct leaderless_replica *replica,
                  node_id from,
                  const struct leaderless_message *question)

@@ -51,6 +51,9 @@ struct scrubs {
 
 /* The replica's state has changed: it is compared some time, if it is ever. */
 void scrub_schedule(struct leaderless_replica *replica);
+/* Rows of the expiry index did not match their keys and were removed. Reports them, and schedules a
+ * whole pass, because the keys may be damaged. */
+void scrub_note_stale_index(struct leaderless_replica *replica, size_t count);
 void scrubs_turn(struct leaderless_shards *shards);
 uint64_t scrubs_deadline(const struct leaderless_shards *shards);
 /* The replica goes. */
