@@ -320,14 +320,22 @@ def is_free(port, host="127.0.0.1"):
     return True
 
 
-def free_base_port(nodes=3):
+def cell_offsets(options):
+    """How far the ports of a process and of each of its cells are from the process's."""
+    words = list(map(str, options))
+    values = dict(zip(words, words[1:]))
+    cells, step = int(values.get("--cells", 0)), int(values.get("--cell-port-step", 100))
+    return [cell * step for cell in range(cells + 1)]
+
+
+def free_base_port(nodes=3, options=()):
     """A port P such that P + 10 i + {0, ..., 4} are free, and the ports 10,000 above them, which
     profiles use between nodes. All are below the ephemeral range: a client's socket there, also a
-    closed one, makes a bind fail."""
+    closed one, makes a bind fail. The ports of the cells that `options` ask for are free too."""
     for _ in range(200):
         # Not from the seed: tests that run at the same time would pick the same ports.
         base = random.SystemRandom().randrange(11000, 21000, 10)
-        firsts = range(base, base + 10 * nodes, 10)
+        firsts = [base + 10 * i + offset for i in range(nodes) for offset in cell_offsets(options)]
         if set(firsts).isdisjoint(_recent_ports) and all(
                 is_free(first + k + above)
                 for first in firsts for k in range(5) for above in (0, 10000)):
@@ -570,7 +578,7 @@ class Dev(Ports):
     """`quorate dev`: supervises n node processes."""
 
     def __init__(self, nodes=3, directory=None, options=(), base=None):
-        super().__init__(base or free_base_port(nodes), nodes)
+        super().__init__(base or free_base_port(nodes, options), nodes)
         self.directory = pathlib.Path(directory or new_directory())
         self.options = list(options)
         self.process = None
@@ -609,7 +617,7 @@ class Serve(Ports):
     """`quorate serve` processes, one by one."""
 
     def __init__(self, nodes=1, options=(), base=None):
-        super().__init__(base or free_base_port(nodes), nodes)
+        super().__init__(base or free_base_port(nodes, options), nodes)
         self.directory = new_directory()
         self.options = list(options)
         self.processes = {}

@@ -82,7 +82,7 @@ def unreachable():
 
 @case("an address stands for all cells of its process", long_only=True)
 def with_cells():
-    with Nodes("--cells", "2", "--cell-port-step", "10000") as nodes:
+    with Nodes("--cells", "2") as nodes:
         nodes.start_all()
         wait_until(lambda: nodes.states() == ["normal"] * 10, LIMIT_S, "all cells have joined")
         shrink_and_grow(nodes, 2)

@@ -9,7 +9,7 @@ import socket
 import time
 
 import released
-from harness import (LONG, QUORATE, Serve, case, contains, equal, expect, free_base_port, http_get,
+from harness import (LONG, QUORATE, Serve, case, contains, equal, expect, http_get,
                      main, note, resp, run, settled, wait_until)
 from peer_proxy import Proxy
 from refills import (LIMIT_S, MEGABYTE, OPTIONS, expect_local, fill, has_installed,
@@ -152,7 +152,7 @@ def upgrade_and_rollback():
 
 @case("/livez answers while a start waits for the disk, also for a further cell")
 def slow_start():
-    with Serve(1, ["--shards", 1, "--cells", 2], free_base_port(23)) as alone:
+    with Serve(1, ["--shards", 1, "--cells", 2]) as alone:
         alone.start_all()
         settled(alone.resp(1), "SET", "cat", "tom")
         alone.processes[1].stop()
