@@ -36,6 +36,21 @@ list(APPEND SSL_LIBRARIES ${CRYPTO_LIBRARIES})
 # jemalloc only replaces malloc, so the linker would leave it out.
 set(allocator -Wl,--push-state,--no-as-needed ${JEMALLOC_LIBRARIES} -Wl,--pop-state)
 
+# Older versions of RocksDB lose read errors (docs/decisions/0177-lost-iterator-errors.md).
+if(ROCKSDB_HEADERS)
+  file(STRINGS ${ROCKSDB_HEADERS}/rocksdb/version.h rocksdb_version
+    REGEX "^#define ROCKSDB_(MAJOR|MINOR) ")
+  list(TRANSFORM rocksdb_version REPLACE ".* " "")
+  list(JOIN rocksdb_version . rocksdb_version)
+  if(rocksdb_version VERSION_LESS 8.1)
+    file(GLOB_RECURSE hook ${CMAKE_SOURCE_DIR}/src/store/rocks_status_hook.c)
+    set_property(SOURCE ${hook} PROPERTY COMPILE_DEFINITIONS QUORATE_ROCKSDB_DROPS_ERRORS)
+  elseif(rocksdb_version VERSION_LESS 8.7)
+    list(APPEND missing
+      "RocksDB 7.8, or 8.7 or later (the compactions of ${rocksdb_version} can lose data)")
+  endif()
+endif()
+
 # Lua 5.1. Static libraries come first: with them, src/db/script/interning.c speeds up scripts.
 set(lua_names lua5.1 lua-5.1 lua51)
 pkg_search_module(PC_LUA QUIET ${lua_names})

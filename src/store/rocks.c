@@ -12,6 +12,7 @@
 #include "store/disk_speed.h"
 #include "store/engine.h"
 #include "store/rocks_below_table.h"
+#include "store/rocks_cursor.h"
 #include "store/rocks_fetch.h"
 #include "store/rocks_filter.h"
 #include "store/rocks_ingester.h"
@@ -29,10 +30,6 @@
 #define ADVICE                                                                                     \
     "if the disk is sound, files below are damaged or missing: leave this node stopped, keep its " \
     "directory, and let the others go on; started on an empty one it comes back as a new member"
-
-#define READ_TIER_ALL       0
-#define READ_TIER_CACHE     1 /* kBlockCacheTier: fails instead of reading a file. */
-#define READ_TIER_PERSISTED 2 /* kPersistedTier: skips memtables when the WAL is off. */
 
 /* A fetch reads ahead by at most this part of the cache. */
 #define AHEAD_PART 16
@@ -80,13 +77,12 @@ struct engine_snapshot {
 struct engine_iterator {
     struct rocks *rocks; /* Borrowed. */
     /* Owned. */
-    rocksdb_iterator_t *iterator;
+    struct rocks_cursor cursor;
     rocksdb_readoptions_t *read;
     rocksdb_perfcontext_t *counters;
     char *to; /* RocksDB borrows the bound. */
     size_t to_size;
-    pthread_t thread;  /* Whose `counters` it has. */
-    struct buf passed; /* Owned: where it began or was last, if it may miss. */
+    pthread_t thread; /* Whose `counters` it has. */
     uint64_t skipped;
     bool may_miss;
     bool is_started;
@@ -108,8 +104,8 @@ static bool starts_with(const char *text, const char *start)
     return strncmp(text, start, strlen(start)) == 0;
 }
 
-/* Translates RocksDB's error text, keeps a copy, and frees it. */
-static int take_error(char *text, char out_copy[ERROR_TEXT_SIZE])
+/* Translates RocksDB's error text, and keeps a copy. NULL is Q_OK. */
+static int translate_error(const char *text, char out_copy[ERROR_TEXT_SIZE])
 {
     if (text == NULL) {
         return Q_OK;
@@ -121,10 +117,17 @@ static int take_error(char *text, char out_copy[ERROR_TEXT_SIZE])
     } else if (starts_with(text, "Corruption")) {
         err = Q_ECORRUPT;
     } else if (starts_with(text, "Result incomplete")) {
-        err = Q_EAGAIN; /* Only of READ_TIER_CACHE. */
+        err = Q_EAGAIN; /* Only of ROCKS_READ_TIER_CACHE. */
     } else if (starts_with(text, "Operation failed. Try again")) {
         err = Q_EBUSY; /* A flush that nobody waits for, while writes are stopped. */
     }
+    return err;
+}
+
+/* As translate_error, and frees the text. */
+static int take_error(char *text, char out_copy[ERROR_TEXT_SIZE])
+{
+    const int err = translate_error(text, out_copy);
     rocksdb_free(text);
     return err;
 }
@@ -338,7 +341,7 @@ static int rocks_get_at(struct engine *engine,
                         struct engine_value *out_value)
 {
     if (snapshot->read == NULL) {
-        snapshot->read = new_read_options(READ_TIER_ALL);
+        snapshot->read = new_read_options(ROCKS_READ_TIER_ALL);
         rocksdb_readoptions_set_snapshot(snapshot->read, snapshot->snapshot);
     }
     return get_with(engine, snapshot->read, key, out_value);
@@ -363,7 +366,7 @@ static struct engine_iterator *rocks_iterator_new(struct engine *engine,
 {
     struct engine_iterator *iterator = heap_alloc(sizeof *iterator);
     iterator->rocks = rocks_of(engine);
-    iterator->read = new_read_options(READ_TIER_ALL);
+    iterator->read = new_read_options(ROCKS_READ_TIER_ALL);
     /* A scan of a whole shard must not push the hot blocks out of the cache. */
     rocksdb_readoptions_set_fill_cache(iterator->read, 0);
     if (snapshot != NULL) {
@@ -377,18 +380,17 @@ static struct engine_iterator *rocks_iterator_new(struct engine *engine,
     }
     iterator->may_miss = iterator->rocks->attempt.may_miss;
     if (iterator->may_miss) {
-        rocksdb_readoptions_set_read_tier(iterator->read, READ_TIER_CACHE);
-        buf_append(&iterator->passed, from);
+        rocksdb_readoptions_set_read_tier(iterator->read, ROCKS_READ_TIER_CACHE);
     }
     /* RocksDB wants no bound below the start. */
     iterator->is_done = to.size > 0 && bytes_compare(from, to) >= 0;
-    iterator->iterator = rocksdb_create_iterator(rocks_of(engine)->db, iterator->read);
+    rocks_cursor_open(&iterator->cursor, rocks_of(engine)->db, iterator->read);
     iterator->counters = thread_counters();
     iterator->thread = pthread_self();
     if (!iterator->is_done) {
         const uint64_t skipped_before = skipped_by_thread(iterator);
         read_timer_begin(&iterator->rocks->timer);
-        rocksdb_iter_seek(iterator->iterator, text_of(from), from.size);
+        rocks_cursor_seek(&iterator->cursor, from);
         read_timer_end(&iterator->rocks->timer, &iterator->rocks->speed);
         iterator->skipped = skipped_by_thread(iterator) - skipped_before;
     }
@@ -397,30 +399,12 @@ static struct engine_iterator *rocks_iterator_new(struct engine *engine,
 
 static struct bytes rocks_iterator_key(const struct engine_iterator *iterator)
 {
-    size_t size = 0;
-    const char *data = rocksdb_iter_key(iterator->iterator, &size);
-    return bytes_of(data, size);
+    return rocks_cursor_key(&iterator->cursor);
 }
 
 static int rocks_iterator_error(const struct engine_iterator *iterator)
 {
-    char *text = NULL;
-    rocksdb_iter_get_error(iterator->iterator, &text);
-    return take_error(text, iterator->rocks->read_error);
-}
-
-/* Of an iterator that may miss, after each move. */
-static void note_place(struct engine_iterator *iterator)
-{
-    if (!iterator->is_done) {
-        buf_clear(&iterator->passed);
-        buf_append(&iterator->passed, rocks_iterator_key(iterator));
-    } else if (rocks_iterator_error(iterator) == Q_EAGAIN) {
-        note_miss(&iterator->rocks->attempt,
-                  (struct engine_miss){.key = buf_bytes(&iterator->passed),
-                                       .is_scan = true,
-                                       .to = bytes_of(iterator->to, iterator->to_size)});
-    }
+    return translate_error(iterator->cursor.error, iterator->rocks->read_error);
 }
 
 static bool rocks_iterator_next(struct engine_iterator *iterator)
@@ -437,25 +421,26 @@ static bool rocks_iterator_next(struct engine_iterator *iterator)
     const uint64_t skipped_before = skipped_by_thread(iterator);
     if (iterator->is_started && rocks->attempt.is_on && !iterator->may_miss) {
         read_timer_begin(&rocks->timer);
-        rocksdb_iter_next(iterator->iterator);
+        rocks_cursor_advance(&iterator->cursor);
         read_timer_end(&rocks->timer, &rocks->speed);
     } else if (iterator->is_started) {
-        rocksdb_iter_next(iterator->iterator);
+        rocks_cursor_advance(&iterator->cursor);
     }
     iterator->skipped += skipped_by_thread(iterator) - skipped_before;
     iterator->is_started = true;
-    iterator->is_done = !rocksdb_iter_valid(iterator->iterator);
-    if (iterator->may_miss) {
-        note_place(iterator);
+    iterator->is_done = !iterator->cursor.is_valid;
+    if (iterator->may_miss && rocks_iterator_error(iterator) == Q_EAGAIN) {
+        note_miss(&rocks->attempt,
+                  (struct engine_miss){.key = buf_bytes(&iterator->cursor.position),
+                                       .is_scan = true,
+                                       .to = bytes_of(iterator->to, iterator->to_size)});
     }
     return !iterator->is_done;
 }
 
 static struct bytes rocks_iterator_value(const struct engine_iterator *iterator)
 {
-    size_t size = 0;
-    const char *data = rocksdb_iter_value(iterator->iterator, &size);
-    return bytes_of(data, size);
+    return rocks_cursor_value(&iterator->cursor);
 }
 
 static uint64_t rocks_iterator_take_skipped(struct engine_iterator *iterator)
@@ -468,11 +453,10 @@ static uint64_t rocks_iterator_take_skipped(struct engine_iterator *iterator)
 static void rocks_iterator_free(struct engine_iterator *iterator)
 {
     if (iterator != NULL) {
-        rocksdb_iter_destroy(iterator->iterator);
+        rocks_cursor_close(&iterator->cursor);
         rocksdb_readoptions_destroy(iterator->read);
         rocksdb_perfcontext_destroy(iterator->counters);
         heap_free(iterator->to);
-        buf_deinit(&iterator->passed);
         heap_free(iterator);
     }
 }
@@ -563,9 +547,9 @@ static int open_in(const char *directory,
         rocks->loader = rocks_loader_new(directory, rocks->options, mode.settings);
     }
     rocks->cache_size = mode.cache_size;
-    rocks->read = new_read_options(READ_TIER_ALL);
-    rocks->read_cached = new_read_options(READ_TIER_CACHE);
-    rocks->read_persisted = new_read_options(READ_TIER_PERSISTED);
+    rocks->read = new_read_options(ROCKS_READ_TIER_ALL);
+    rocks->read_cached = new_read_options(ROCKS_READ_TIER_CACHE);
+    rocks->read_persisted = new_read_options(ROCKS_READ_TIER_PERSISTED);
     rocks->write = rocksdb_writeoptions_create();
     rocksdb_writeoptions_disable_WAL(rocks->write, 1);
     char *text = NULL;
@@ -650,15 +634,6 @@ bool rocks_end_try(struct engine *engine, struct engine_miss *out_miss)
     return attempt->has_missed;
 }
 
-static size_t row_size(const rocksdb_iterator_t *iterator)
-{
-    size_t key_size = 0;
-    size_t value_size = 0;
-    (void)rocksdb_iter_key(iterator, &key_size);
-    (void)rocksdb_iter_value(iterator, &value_size);
-    return key_size + value_size;
-}
-
 /* Returns RocksDB's text of an error, or NULL. */
 static char *fetch_rows(struct rocks *rocks, const struct engine_miss *miss, size_t ahead, int tier)
 {
@@ -666,15 +641,15 @@ static char *fetch_rows(struct rocks *rocks, const struct engine_miss *miss, siz
     if (miss->to.size > 0) {
         rocksdb_readoptions_set_iterate_upper_bound(read, text_of(miss->to), miss->to.size);
     }
-    rocksdb_iterator_t *iterator = rocksdb_create_iterator(rocks->db, read);
-    rocksdb_iter_seek(iterator, text_of(miss->key), miss->key.size);
-    for (size_t size = 0; size < ahead && rocksdb_iter_valid(iterator);) {
-        size += row_size(iterator);
-        rocksdb_iter_next(iterator);
+    struct rocks_cursor cursor;
+    rocks_cursor_open(&cursor, rocks->db, read);
+    rocks_cursor_seek(&cursor, miss->key);
+    for (size_t size = 0; size < ahead && cursor.is_valid; rocks_cursor_advance(&cursor)) {
+        size += rocks_cursor_row_size(&cursor);
     }
-    char *text = NULL;
-    rocksdb_iter_get_error(iterator, &text);
-    rocksdb_iter_destroy(iterator);
+    char *text = cursor.error;
+    cursor.error = NULL;
+    rocks_cursor_close(&cursor);
     rocksdb_readoptions_destroy(read);
     return text;
 }
@@ -691,7 +666,7 @@ bool rocks_fetch(struct engine *engine,
     char *text = miss->is_scan ? NULL : look_up(rocks, rocks->read, miss->key, out_value);
     if (text == NULL && ahead > 0) {
         const size_t most = rocks->cache_size / AHEAD_PART + 1;
-        text = fetch_rows(rocks, miss, ahead < most ? ahead : most, READ_TIER_ALL);
+        text = fetch_rows(rocks, miss, ahead < most ? ahead : most, ROCKS_READ_TIER_ALL);
     }
     read_timer_end(&timer, &rocks->speed);
     disk_speed_note_handoff(&rocks->speed);
@@ -702,7 +677,7 @@ bool rocks_has_cached(struct engine *engine, const struct engine_miss *miss)
 {
     struct rocks *rocks = rocks_of(engine);
     struct engine_value value = {.pin = NULL};
-    char *text = miss->is_scan ? fetch_rows(rocks, miss, 0, READ_TIER_CACHE)
+    char *text = miss->is_scan ? fetch_rows(rocks, miss, 0, ROCKS_READ_TIER_CACHE)
                                : look_up(rocks, rocks->read_cached, miss->key, &value);
     rocks_value_release(&value);
     return rocks_error_code(text) == Q_OK;

@@ -6,6 +6,7 @@
 #include "base/os/heap.h"
 #include "base/os/thread.h"
 #include "base/prefetch.h"
+#include "store/rocks_cursor.h"
 #include "store/rocks_properties.h"
 
 #include <pthread.h>
@@ -84,31 +85,27 @@ static enum scan_state scan_part(struct rocks_filter *filter, struct buf *from)
 {
     rocksdb_readoptions_t *read = rocksdb_readoptions_create();
     rocksdb_readoptions_set_fill_cache(read, 0);
-    rocksdb_iterator_t *iterator = rocksdb_create_iterator(filter->db, read);
-    rocksdb_iter_seek(iterator, (const char *)buf_bytes(from).data, buf_size(from));
+    struct rocks_cursor cursor;
+    rocks_cursor_open(&cursor, filter->db, read);
+    rocks_cursor_seek(&cursor, buf_bytes(from));
     struct paced_job job = {.pace = filter->pace, .need = scan_need, .context = filter};
     enum scan_state state = SCAN_COMPLETE;
-    for (size_t size = 0; rocksdb_iter_valid(iterator); rocksdb_iter_next(iterator)) {
-        size_t key_size = 0;
-        size_t value_size = 0;
-        const char *key = rocksdb_iter_key(iterator, &key_size);
+    for (size_t size = 0; cursor.is_valid; rocks_cursor_advance(&cursor)) {
         if (size >= PART_SIZE || atomic_load(&filter->is_closing)) {
             buf_clear(from);
-            buf_append(from, bytes_of(key, key_size));
+            buf_append(from, rocks_cursor_key(&cursor));
             state = SCAN_MORE;
             break;
         }
-        add_hash(filter, hash_bytes(bytes_of(key, key_size)));
-        (void)rocksdb_iter_value(iterator, &value_size);
-        size += key_size + value_size;
-        paced_job_step(&job, key_size + value_size);
+        add_hash(filter, hash_bytes(rocks_cursor_key(&cursor)));
+        const size_t row_size = rocks_cursor_row_size(&cursor);
+        size += row_size;
+        paced_job_step(&job, row_size);
     }
-    char *error = NULL;
-    rocksdb_iter_get_error(iterator, &error);
+    const char *error = cursor.error;
     state = error != NULL ? SCAN_FAILED : state;
     (void)snprintf(filter->error, sizeof filter->error, "%s", error != NULL ? error : "");
-    rocksdb_free(error);
-    rocksdb_iter_destroy(iterator);
+    rocks_cursor_close(&cursor);
     rocksdb_readoptions_destroy(read);
     return state;
 }

@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/min_max.h"
 #include "base/os/heap.h"
+#include "store/rocks_cursor.h"
 #include "store/rocks_ingester.h"
 #include "store/rocks_properties.h"
 #include "store/rocks_space.h"
@@ -118,22 +119,16 @@ bool rocks_layout_rows_fit(rocksdb_t *db, uint64_t size, const atomic_bool *is_c
 {
     rocksdb_readoptions_t *read = rocksdb_readoptions_create();
     rocksdb_readoptions_set_fill_cache(read, 0);
-    rocksdb_iterator_t *iterator = rocksdb_create_iterator(db, read);
+    struct rocks_cursor cursor;
+    rocks_cursor_open(&cursor, db, read);
+    rocks_cursor_seek(&cursor, bytes_of(NULL, 0));
     uint64_t used = size / INDEX_PART;
-    rocksdb_iter_seek_to_first(iterator);
-    while (used <= size && rocksdb_iter_valid(iterator) && !atomic_load(is_cancelled)) {
-        size_t key_size = 0;
-        size_t value_size = 0;
-        (void)rocksdb_iter_key(iterator, &key_size);
-        (void)rocksdb_iter_value(iterator, &value_size);
-        used += key_size + value_size + ROW_OVERHEAD;
-        rocksdb_iter_next(iterator);
+    while (used <= size && cursor.is_valid && !atomic_load(is_cancelled)) {
+        used += rocks_cursor_row_size(&cursor) + ROW_OVERHEAD;
+        rocks_cursor_advance(&cursor);
     }
-    char *error = NULL;
-    rocksdb_iter_get_error(iterator, &error);
-    const bool fit = error == NULL && used <= size && !rocksdb_iter_valid(iterator);
-    rocksdb_free(error);
-    rocksdb_iter_destroy(iterator);
+    const bool fit = cursor.error == NULL && used <= size && !cursor.is_valid;
+    rocks_cursor_close(&cursor);
     rocksdb_readoptions_destroy(read);
     return fit;
 }

@@ -3,6 +3,8 @@
 #include "base/err.h"
 #include "base/os/thread.h"
 #include "store/rocks_below_table.h"
+#include "store/rocks_cursor.h"
+#include "store/rocks_status_hook.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -78,8 +80,9 @@ static const char *find_wrong_statistic(rocksdb_t *db)
     rocksdb_perfcontext_t *counters = rocksdb_perfcontext_create();
     rocksdb_perfcontext_reset(counters);
     rocksdb_readoptions_t *read = rocksdb_readoptions_create();
-    rocksdb_iterator_t *iterator = rocksdb_create_iterator(db, read);
-    rocksdb_iter_seek_to_first(iterator);
+    struct rocks_cursor cursor;
+    rocks_cursor_open(&cursor, db, read);
+    rocks_cursor_seek(&cursor, bytes_of(NULL, 0));
     const char *wrong = NULL;
     if (rocksdb_perfcontext_metric(counters, rocksdb_internal_delete_skipped_count) != 1) {
         wrong = "internal_delete_skipped_count";
@@ -88,15 +91,32 @@ static const char *find_wrong_statistic(rocksdb_t *db)
     } else if (rocksdb_perfcontext_metric(counters, rocksdb_block_read_byte) < SAMPLE_RAW_SIZE) {
         wrong = "block_read_byte";
     }
-    rocksdb_iter_destroy(iterator);
+    rocks_cursor_close(&cursor);
     rocksdb_readoptions_destroy(read);
     rocksdb_perfcontext_reset(counters);
     rocksdb_perfcontext_destroy(counters);
     return wrong;
 }
 
+/* Provokes an error by scanning the sample from the cache alone, before any block is cached. */
+static bool does_hook_see_errors(rocksdb_t *db)
+{
+    rocksdb_readoptions_t *read = rocksdb_readoptions_create();
+    rocksdb_readoptions_set_read_tier(read, ROCKS_READ_TIER_CACHE);
+    struct rocks_cursor cursor;
+    rocks_cursor_open(&cursor, db, read);
+    rocks_cursor_seek(&cursor, bytes_of(NULL, 0));
+    const bool is_seen = rocks_status_hook_message() != NULL;
+    rocks_cursor_close(&cursor);
+    rocksdb_readoptions_destroy(read);
+    return is_seen;
+}
+
 static const char *find_mismatch(rocksdb_t *db)
 {
+    if (rocks_status_hook_is_needed() && !does_hook_see_errors(db)) {
+        return "the read errors of iterators";
+    }
     for (size_t i = 0; i < ROCKS_PROPERTY_COUNT; i++) {
         uint64_t number = 0;
         if (rocksdb_property_int(db, NAMES[i], &number) != 0 ||

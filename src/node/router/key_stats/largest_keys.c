@@ -196,6 +196,7 @@ static bool scan_shard(struct router *router, const struct cluster_shard *shard,
             break;
         }
     }
+    node_judge_read(router->ctx, engine->ops->iterator_error(rows));
     engine->ops->iterator_free(rows);
     const bool is_done = buf_size(&largest->cursor) == 0;
     largest->group = shard->group + is_done;
