@@ -156,7 +156,7 @@ target_link_libraries(q_store PUBLIC q_base ${ROCKSDB_LIBRARIES} Threads::Thread
 room(q_db src/db)
 target_link_libraries(q_db PUBLIC q_core q_store q_wire q_base ${lua} ${LZ4_LIBRARIES} m)
 # Replicas on different processors must compute the same positions and distances.
-file(GLOB geo_sources ${CMAKE_SOURCE_DIR}/src/db/types/geo*.c)
+file(GLOB geo_sources ${CMAKE_SOURCE_DIR}/src/db/types/geo/*.c)
 set_source_files_properties(${geo_sources} PROPERTIES COMPILE_OPTIONS -ffp-contract=off)
 room(q_node src/node src/compat/*/node)
 target_link_libraries(q_node PUBLIC q_db q_core q_store q_base ${LZ4_LIBRARIES})
@@ -233,8 +233,8 @@ if(EXISTS ${CMAKE_SOURCE_DIR}/sim/main.c)
   if(QUORATE_TESTS AND NOT QUORATE_PLANTS AND NOT QUORATE_SANITIZE)
     # The simulator with the plants of a few files (SAMPLE in scripts/sim_plants.py). These objects
     # take the place of the libraries' own, so it needs no second build.
-    set(sample core/raft/election.c core/raft/replication.c store/wal_device.c db/machine/ids.c
-      node/router/answering.c)
+    set(sample core/raft/election.c core/raft/replication.c store/wal/device.c
+      db/machine/request_ids/ids.c node/router/request/completion.c)
     list(TRANSFORM sample PREPEND ${CMAKE_SOURCE_DIR}/src/)
     plant(sample)
     add_executable(quorate-sim-sample EXCLUDE_FROM_ALL

@@ -6,8 +6,8 @@
 file(GLOB client_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/src/client/*.c
   ${CMAKE_SOURCE_DIR}/src/tls/*.c)
 add_library(client_objects OBJECT ${client_sources}
-  src/base/bytes.c src/base/glob.c src/base/os/clock.c src/base/os/heap_try.c
-  src/core/cluster/slot.c src/db/command.c src/db/command_options.c src/db/key_spec.c
+  src/base/bytes.c src/base/text/glob.c src/base/os/clock.c src/base/os/heap_try.c
+  src/core/cluster/slot.c src/db/command.c src/db/command_options.c src/db/keys/key_spec.c
   src/wire/resp_reply.c)
 # clang-tidy looks at each file once: twice, it takes its own leftovers for mistakes.
 set_target_properties(client_objects PROPERTIES EXPORT_COMPILE_COMMANDS OFF)

@@ -16,9 +16,7 @@ cd "$(dirname "$0")/.."
 #   base/os/heap*, log, clock  memory; the log on stderr, with the time; the time
 #   base/os/pages, cpu_clock   memory; the CPU time of a thread
 #   base/os/fiber              a second stack
-#   store/os_files, rocks*,
-#   store/compaction_gate,
-#   store/dead_bytes           the real disk and engine: the simulator brings its own
+#   store/os_files, rocks/     the real disk and engine: the simulator brings its own
 #   sim/main, arguments        the command line
 #   sim/run/campaign, attempt,
 #   sim/crash/campaign         worker processes and the time a campaign may take
@@ -26,9 +24,9 @@ cd "$(dirname "$0")/.."
 #   sim/run/seeds_file             reads tests/seeds.txt
 #   sim/audit/heap_count             counts the heap for a bound; no hash depends on it
 outside='base/os/(heap|heap_try|log|clock|pages|cpu_clock|fiber)'
-outside+='|store/(os_files|rocks|rocks_(filter|ingester|level0|load|options|reclaim))'
-outside+='|store/rocks_(layout|pace|properties|scratch)'
-outside+='|store/(compaction_gate|dead_bytes|disk_speed)'
+outside+='|store/os_files|store/rocks/(rocks|rocks_(filter|ingester|level0|load|options|reclaim))'
+outside+='|store/rocks/rocks_(layout|pace|properties|scratch)'
+outside+='|store/rocks/(compaction_gate|dead_bytes|disk_speed)'
 outside+='|sim/(main|run/(arguments|campaign|attempt|shrink|seeds_file)|crash/campaign)'
 outside+='|sim/audit/heap_count'
 

@@ -31,7 +31,7 @@ need(CRYPTO libcrypto openssl/core_names.h crypto) # The header is new in OpenSS
 need(MD libmd sha1.h md)
 need(SODIUM libsodium sodium.h sodium)
 need(EXPAT expat expat.h expat)
-need(CURL libcurl curl/curl.h curl) # Not linked: src/cli/curl_library.c loads it.
+need(CURL libcurl curl/curl.h curl) # Not linked: src/cli/connect/curl_library.c loads it.
 list(APPEND SSL_LIBRARIES ${CRYPTO_LIBRARIES})
 # jemalloc only replaces malloc, so the linker would leave it out.
 set(allocator -Wl,--push-state,--no-as-needed ${JEMALLOC_LIBRARIES} -Wl,--pop-state)
@@ -43,7 +43,7 @@ if(ROCKSDB_HEADERS)
   list(TRANSFORM rocksdb_version REPLACE ".* " "")
   list(JOIN rocksdb_version . rocksdb_version)
   if(rocksdb_version VERSION_LESS 8.1)
-    file(GLOB_RECURSE hook ${CMAKE_SOURCE_DIR}/src/store/rocks_status_hook.c)
+    file(GLOB_RECURSE hook ${CMAKE_SOURCE_DIR}/src/store/rocks/rocks_status_hook.c)
     set_property(SOURCE ${hook} PROPERTY COMPILE_DEFINITIONS QUORATE_ROCKSDB_DROPS_ERRORS)
   elseif(rocksdb_version VERSION_LESS 8.7)
     list(APPEND missing
@@ -51,7 +51,7 @@ if(ROCKSDB_HEADERS)
   endif()
 endif()
 
-# Lua 5.1. Static libraries come first: with them, src/db/script/interning.c speeds up scripts.
+# Lua 5.1. Static libraries come first: with them, src/db/script/lua/interning.c speeds up scripts.
 set(lua_names lua5.1 lua-5.1 lua51)
 pkg_search_module(PC_LUA QUIET ${lua_names})
 function(is_lua_5_1 result directory)
@@ -95,7 +95,7 @@ if(LUA_FILE MATCHES "\\.a$")
   list(PREPEND lua -Wl,--wrap=luaS_newlstr,--wrap=luaC_step)
 elseif(LUA_FILE)
   message(STATUS "Lua is a shared library: scripts that make many long strings will be slower")
-  set_property(SOURCE src/db/script/interning.c tests/unit/server/lua_mismatch_test.c
+  set_property(SOURCE src/db/script/lua/interning.c tests/unit/server/lua_mismatch_test.c
     PROPERTY COMPILE_DEFINITIONS QUORATE_SHARED_LUA)
 endif()
 

@@ -8,65 +8,67 @@ option(QUORATE_LTO "optimise the request path of quorate at link time (gcc, rele
 if(QUORATE_LTO AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_BUILD_TYPE STREQUAL "Release"
     AND NOT QUORATE_PLANTS)
   set(patterns
-    base/budget.c base/bytes.c base/hash.c base/histogram.c
-    base/os/buf.c base/os/clock.c base/os/hash_table.c base/os/heap.c
+    base/bytes.c base/hash.c base/histogram.c base/os/buf.c base/os/clock.c base/os/hash_table.c
+    base/os/heap.c base/resources/budget.c
     core/cluster/map.c core/cluster/placement.c core/cluster/slot.c core/hlc/hlc.c
-    core/leaderless/token.c core/raft/log.c core/raft/raft.c core/raft/read_index.c
+    core/leaderless/holders.c core/leaderless/rounds/write_round.c core/leaderless/token.c
+    core/raft/log.c core/raft/raft.c core/raft/read_index.c
+    db/command.c db/keys/access_rules.c db/keys/key_access.c db/keys/key_spec.c db/machine/expiry.c
+    db/machine/keys.c db/machine/layers/overlay.c db/machine/layout.c db/machine/machine.c
+    db/machine/migration/slot_ownership.c db/machine/notify.c db/machine/prefetch.c
+    db/machine/shard_time.c db/parse.c db/reply.c db/reply_outcome.c db/request.c db/transaction.c
+    db/types/string/string_value.c db/types/string/strings.c
+    front/acl/audit.c front/acl/category.c front/acl/directory.c front/acl/resp_access.c
+    front/acl/resp_permission.c front/commands.c front/request_level.c front/resp/blocking.c
+    front/resp/causal.c front/resp/cluster/isolation.c front/resp/cluster/redirect.c
+    front/resp/commands/publish.c front/resp/commands/select.c front/resp/commands/subscribe.c
+    front/resp/commands/swap_gate.c front/resp/commands/transfer.c front/resp/commands/wait.c
+    front/resp/deferred.c front/resp/dispatch.c front/resp/observe.c front/resp/options.c
+    front/resp/prepare.c front/resp/print.c front/resp/reply_queue.c front/resp/scripts/scripts.c
+    front/resp/session.c front/resp/slow_commands.c front/session/failover.c
+    front/session/fair_share.c front/session/session.c front/stats/command_stats.c
+    front/stats/metrics.c
+    node/context/context.c node/context/payload.c node/context/view.c node/events.c
+    node/groups/changes.c node/groups/disk_admission.c node/groups/disk_space.c
+    node/groups/groups.c node/leaderless/rounds/round_write.c node/leaderless/shards.c
+    node/links/cluster_clock.c node/links/peer_health.c node/links/peers.c node/links/pieces.c
+    node/links/upgrade.c node/raft/apply/apply.c node/raft/apply/layout_migration.c
+    node/raft/apply/recent_messages.c node/raft/apply/reply_cache.c node/raft/apply/shard_clock.c
+    node/raft/replica.c node/raft/snapshot/receive.c node/router/blocking/blocking.c
+    node/router/forward/forwarding.c node/router/forward/large_replies.c
+    node/router/forward/outcome_lookup.c node/router/keyspaces.c node/router/pipeline*.c
+    node/router/raft_*.c node/router/read/async_read.c node/router/read/attached_reads.c
+    node/router/read/causality.c node/router/read/lease_read.c node/router/read/raft_read.c
+    node/router/read/time_tick.c node/router/request/admission.c node/router/request/completion.c
+    node/router/request/redirect.c node/router/request/request_body.c
+    node/router/request/request_state.c node/router/request/requests.c node/router/routing.c
+    node/router/scan/key_count.c node/router/scripts/scripting.c
+    store/cache/memtable.c store/cache/row_*.c store/cache/write_cache.c
+    store/cache/write_cache_get.c store/wal/format.c store/wal/index.c store/wal/wal.c
     wire/resp.c
-    store/memtable.c store/row_*.c store/table.c store/table_get.c store/wal.c
-    store/wal_format.c store/wal_index.c
-    db/command.c db/key_spec.c db/parse.c db/reply.c db/reply_outcome.c db/request.c
-    db/transaction.c
-    db/machine/expiry.c db/machine/handover.c db/machine/keys.c db/machine/layout.c
-    db/machine/machine.c
-    db/machine/notify.c db/machine/overlay.c db/machine/prefetch.c db/machine/shard_time.c
-    db/types/strings.c db/types/string_value.c
-    node/events.c node/context/context.c
-    node/context/payload.c node/context/view.c node/links/cluster_clock.c node/links/upgrade.c
-    core/leaderless/holders.c core/leaderless/write_round.c node/leaderless/shards.c
-    node/leaderless/rounds/round_write.c node/links/peer_health.c node/links/peers.c
-    node/raft/applying.c node/raft/changes.c node/raft/groups.c node/raft/outcomes.c
-    node/raft/disk_intake.c node/raft/disk_space.c
-    node/raft/maintenance.c node/router/blocking/blocking.c
-    node/raft/replica.c node/raft/shard_clock.c node/raft/snapshot_receive.c
-    node/raft/recent_messages.c
-    node/router/admission.c node/router/answering.c node/router/attached_reads.c
-    node/router/causality.c node/router/counting.c node/router/elsewhere.c
-    node/router/expiring.c node/router/fetching.c node/router/forwarding.c node/router/keyspaces.c
-    node/router/large_replies.c node/links/pieces.c
-    node/router/leasing.c node/router/pipeline*.c node/router/reading.c
-    node/router/request_body.c node/router/request_state.c node/router/requests.c
-    node/router/raft_*.c node/router/resolver.c node/router/routing.c node/router/scripting.c
-    front/command_stats.c front/failover.c front/fair_share.c front/metrics.c front/request_level.c
-    front/session.c front/acl/audit.c front/acl/category.c front/acl/directory.c
-    front/acl/resp_access.c front/acl/resp_permission.c db/access_rules.c db/key_access.c
-    front/resp/resp_blocking.c front/resp/resp_causal.c front/resp/resp_deferred.c
-    front/resp/resp_dispatch.c
-    front/resp/resp_isolation.c front/resp/resp_observe.c front/resp/resp_options.c
-    front/resp/resp_prepare.c front/resp/resp_print.c front/resp/resp_publish.c
-    front/resp/resp_scripts.c front/resp/resp_session.c front/resp/reply_queue.c
-    front/commands.c front/resp/resp_redirect.c front/resp/resp_select.c
-    front/resp/resp_slow.c front/resp/resp_subscribe.c front/resp/resp_transfer.c
-    front/resp/resp_wait.c front/resp/swap_gate.c
     # A turn of the loop, and the messages of Raft.
     core/raft/collect.c core/raft/configuration.c core/raft/membership.c core/raft/message.c
-    core/raft/progress.c core/raft/transfer.c wire/duplex.c wire/frame.c
-    node/background/bulk_scan.c node/memory_turn.c node/raft/follower_lag.c
-    node/dispatch.c node/turn.c node/links/peer_message.c node/links/send.c
-    node/control/membership/epoch_fence.c node/control/membership/policy.c
-    node/raft/gathering.c node/raft/linger.c node/raft/raft_batch.c node/raft/schedule.c
-    net/connection.c net/connection_output.c net/loop.c net/peer_link.c net/read_ahead.c
+    core/raft/progress.c core/raft/transfer.c
+    net/listener/connection.c net/listener/connection_output.c net/listener/read_ahead.c net/loop.c
+    net/peer/peer_link.c
+    node/background/bulk_scan.c node/control/membership/epoch_fence.c
+    node/control/membership/policy.c node/dispatch.c node/links/peer_message.c node/links/send.c
+    node/memory_turn.c node/raft/follower_lag.c node/raft/log/append_batching.c
+    node/raft/log/group_commit.c node/raft/raft_batch.c node/raft/schedule.c node/turn.c
+    wire/duplex.c wire/frame.c
     # Leaderless rounds.
-    core/leaderless/past_round.c core/leaderless/record.c core/leaderless/vector.c
-    node/leaderless/rounds/round_past.c node/leaderless/rounds/rounds.c
+    core/leaderless/record.c core/leaderless/rounds/query_phase.c core/leaderless/vector.c
+    node/leaderless/rounds/round_query.c node/leaderless/rounds/rounds.c
     # Scripts.
-    db/script/arena.c db/script/calls.c db/script/convert.c db/script/redis_api.c
-    db/script/sandbox.c db/script/cache.c db/script/evaluate.c db/script/rights.c db/computed.c
-    db/effects.c db/machine/layered.c node/raft/speculation.c node/router/script_texts.c
+    db/machine/layers/layered_engine.c db/script/cache.c db/script/calls.c db/script/computed.c
+    db/script/effects.c db/script/evaluate.c db/script/lua/arena.c db/script/lua/convert.c
+    db/script/lua/redis_api.c db/script/lua/sandbox.c db/script/rights.c
+    node/raft/apply/speculation.c node/router/scripts/script_texts.c
     # Collections.
     db/collection/collection.c db/collection/page*.c db/collection/tree_*.c
-    db/types/fields.c db/types/list_store.c db/types/zset.c db/types/hashes.c db/types/lists.c
-    db/types/sets.c db/types/zset_members.c db/types/field_expiry.c db/types/type.c)
+    db/types/fields/fields.c db/types/hash/field_expiry.c db/types/hash/hashes.c
+    db/types/list/list_store.c db/types/list/lists.c db/types/set/sets.c db/types/type.c
+    db/types/zset/members.c db/types/zset/zset.c)
   list(TRANSFORM patterns PREPEND ${CMAKE_SOURCE_DIR}/src/)
   file(GLOB sources CONFIGURE_DEPENDS ${patterns})
   set(is_static_library "$<STREQUAL:$<TARGET_PROPERTY:TYPE>,STATIC_LIBRARY>")

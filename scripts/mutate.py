@@ -30,13 +30,13 @@ import time
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 WORK = ROOT / "build" / "mutants"
-TARGETS = ["src/core/raft/*.c", "src/store/wal*.c"]
+TARGETS = ["src/core/raft/*.c", "src/store/wal/*.c"]
 PARTS = ["CMakeLists.txt", "CMakePresets.json", "src", "sim", "include", "scripts", "tests"]
 SCORE_WANTED = 85
 
 BUILT = ["test_unit_core_raft_log", "test_unit_core_raft_message", "test_unit_core_raft_paper",
          "test_unit_core_raft_paper_leader", "test_unit_core_raft_paper_replication",
-         "test_unit_core_raft_random", "test_scenario_raft_scenario", "test_unit_store_wal",
+         "test_unit_core_raft_random", "test_scenario_raft_scenario", "test_unit_store_wal_wal",
          "test_unit_store_wal_recovery", "test_unit_node_node", "test_unit_node_snapshot",
          "test_unit_node_nth_failure", "quorate-sim"]
 

@@ -68,8 +68,8 @@ UNSANITIZED_UNITS = re.compile(r"unit_sim_(check_history_linear|crash_crash|faul
 SHORT_ASAN_OPTIONS = "quarantine_size_mb=32:allocator_release_to_os_interval_ms=-1"
 # ASan's check for uses of a returned stack frame nearly doubles the time of these sweeps, so they
 # have it only in the long run. They start first.
-SWEEP_UNITS = re.compile(r"nth_failure|_flip|out_of_memory|wal_recovery|moves_departed|raft_fence"
-                         r"|cross_shard_steps|node_random|sim_dialect_run")
+SWEEP_UNITS = re.compile(r"nth_failure|_flip|out_of_memory|wal_recovery|moves_departed"
+                         r"|checksum_quarantine|cross_shard_steps|node_random|sim_dialect_run")
 LONG_ONLY = "only in the long run"  # The reason that such a case gives for its skip.
 # The long run repeats these with transactions across shards.
 SHARDED_SCRIPTS = ("applications_test.py", "commands_vs_redis_test.py")

@@ -27,8 +27,8 @@ ROOMS = {
     "wire": ["base/", "wire/"],
     "store": ["base/", "store/"],
     "db": ["base/", "core/", "db/", "store/engine.h", "wire/rdb/"],
-    "node": ["base/", "core/", "db/", "node/", "store/engine.h", "store/file.h", "store/wal.h",
-             "store/ingester.h", "store/wal_history.h"],
+    "node": ["base/", "core/", "db/", "node/", "store/engine.h", "store/file.h", "store/wal/wal.h",
+             "store/ingester.h", "store/wal/history.h"],
     "front": ["base/", "db/", "front/", "node/", "wire/"],
     "tls": ["base/", "tls/"],
     "net": ["base/", "net/", "tls/", "wire/duplex.h", "wire/frame.h"],
@@ -66,18 +66,18 @@ NOT_OF_ROOM = {
 # Where a library may be seen: elsewhere we use our own interface to it.
 LIBRARIES = {
     r"uv\.h": r"src/(net|server)/",
-    r"rocksdb/.*": r"src/store/rocks\w*\.[ch]$",
+    r"rocksdb/.*": r"src/store/rocks/rocks\w*\.[ch]$",
     r"llhttp\.h": r"src/wire/http\w*\.[ch]$",
-    r"lz4\.h": r"src/(node/raft/snapshot_message|.*/archive/(row_page|envelope))\.c$",
+    r"lz4\.h": r"src/(node/raft/snapshot/message|.*/archive/(row_page|format/envelope))\.c$",
     r"lzf\.h": r"(src/wire/rdb/read\.c$|tests/)",
     r"jansson\.h": r"(src/(front|cli|server)|tests)/",
     r"ini\.h": r"src/(server|cli)/",
-    r"editline/.*": r"src/cli/shell/shell_line\.c$",
-    r"curl/.*": r"src/cli/curl_library\.h$",
-    r"openssl/.*": r"src/(tls/|cli/cert/|cli/backup/store/s3_|server/password_worker\.c$)",
+    r"editline/.*": r"src/cli/shell/line\.c$",
+    r"curl/.*": r"src/cli/connect/curl_library\.h$",
+    r"openssl/.*": r"src/(tls/|cli/cert/|cli/backup/store/s3_|server/threads/password_worker\.c$)",
     r"sodium\.h": r"src/cli/backup/store/",
     r"expat\.h": r"src/cli/backup/store/s3_xml\.c$",
-    r"jemalloc/.*": r"src/server/allocator\.c$",
+    r"jemalloc/.*": r"src/server/memory/allocator\.c$",
     r"lua5\.1/.*": r"(src/db/script|tests)/",
     r"sha1\.h": r"src/db/script/source\.c$",
     r"xxhash\.h": r"src/base/hash\w*\.c$",
@@ -90,8 +90,8 @@ PURE_HEADERS = {"inttypes.h", "limits.h", "stdalign.h", "stdbool.h", "stddef.h",
 WORLD_HEADERS = re.compile(r"(pthread|semaphore|threads|unistd|fcntl|poll|signal|time|netdb)\.h"
                            r"|(sys|netinet|arpa|linux)/.*")
 
-# http_commands.c is the transport of a RESP session of its own.
-OUTPUT_OWNERS = re.compile(r"src/front/(session|resp/reply_queue|http/keys/http_commands)\.[ch]")
+# keys/commands.c is the transport of a RESP session of its own.
+OUTPUT_OWNERS = re.compile(r"src/front/(session/session|resp/reply_queue|http/keys/commands)\.[ch]")
 ANYWHERE = {
     "strcpy": "memcpy with a size, or base/os/buf",
     "strncpy": "memcpy with a size, or base/os/buf",
@@ -161,6 +161,8 @@ def subsystem_of(header):
         return "compat" if in_its_room(header).startswith("node/") else None
     if header == "node/control/state.h":
         return "control/state.h"
+    if parts[1] == "groups":  # It and node/raft call each other, so they have one rank.
+        return "raft"
     return "/".join(parts[1:-1][:2 if parts[1] == "control" else 1])
 
 
@@ -389,10 +391,10 @@ PLANTS = [
     ("layer", {"src/wire/a.c": '#include "core/raft/raft.h"\n'}, None),
     ("layer", {"src/store/a.c": '#include "core/raft/raft.h"\n'}, None),
     ("layer", {"src/db/a.c": '#include "node/node.h"\n'}, None),
-    ("layer", {"src/node/a.c": '#include "store/rocks.h"\n'}, None),
+    ("layer", {"src/node/a.c": '#include "store/rocks/rocks.h"\n'}, None),
     ("layer", {"src/node/a.c": '#include "base/os/clock.h"\n'}, None),
     ("layer", {"src/front/a.c": '#include "core/raft/raft.h"\n'}, None),
-    ("layer", {"src/net/a.c": '#include "front/session.h"\n'}, None),
+    ("layer", {"src/net/a.c": '#include "front/session/session.h"\n'}, None),
     ("layer", {"src/net/a.c": '#include "wire/resp.h"\n'}, None),
     ("layer", {"src/cli/a.c": '#include "node/node.h"\n'}, None),
     ("layer", {"src/client/a.c": '#include "front/commands.h"\n'}, None),
@@ -400,7 +402,7 @@ PLANTS = [
     ("layer", {"src/server/a.c": '#include "sim/world/world.h"\n'}, None),
     ("layer", {"src/core/a.c": '#include "harness/test.h"\n'}, None),
     ("layer", {"sim/a.c": '#include "net/loop.h"\n'}, None),
-    ("subsystem", {"src/node/raft/a.c": '#include "node/router/requests.h"\n'}, None),
+    ("subsystem", {"src/node/raft/a.c": '#include "node/router/request/requests.h"\n'}, None),
     ("subsystem", {"src/node/router/a.c": '#include "node/raft/private.h"\n'}, None),
     ("subsystem", {"src/front/a.c": '#include "node/context/context.h"\n'}, None),
     ("subsystem", {"src/node/raft/a.c": '#include "node/node.h"\n'}, None),
@@ -411,7 +413,7 @@ PLANTS = [
     ("layer", {"src/compat/a/front/a.c": '#include "compat/a/server/b.h"\n'}, None),
     ("plant", {"src/core/a.c": "int a = Q_PLANT(B01);\n"}, None),
     ("library", {"src/front/a.c": "#include <uv.h>\n"}, None),
-    ("library", {"src/store/wal.c": "#include <rocksdb/c.h>\n"}, None),
+    ("library", {"src/store/wal/wal.c": "#include <rocksdb/c.h>\n"}, None),
     ("library", {"tests/unit/a_test.c": "#include <cmocka.h>\n"}, None),
     ("pure-header", {"src/core/a.c": "#include <stdio.h>\n"}, None),
     ("pure-header", {"src/wire/a.c": "#include <stdlib.h>\n"}, None),

@@ -9,7 +9,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 tests=()
-for source in tests/unit/{net,server,store}/*_test.c; do
+for source in tests/unit/{net,server,store}/{,*/}*_test.c; do
     name=${source#tests/}
     name=${name%_test.c}
     tests+=("test_${name//\//_}")

@@ -3,7 +3,7 @@
 #include "core/hlc/hlc.h"
 #include "node/context/log_memory.h"
 #include "node/control/health/tolerance.h"
-#include "node/leaderless/clock_driver.h"
+#include "node/leaderless/time/clock_driver.h"
 #include "sim/world/world.h"
 
 #include <stdio.h>

@@ -2,9 +2,9 @@
 
 #include "base/err.h"
 #include "db/machine/versions.h"
+#include "node/groups/groups.h"
 #include "node/leaderless/hints/hints.h"
-#include "node/raft/groups.h"
-#include "sim/fault/atlas.h"
+#include "sim/fault/budget.h"
 #include "sim/world/world.h"
 
 #include <stdio.h>

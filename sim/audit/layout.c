@@ -6,7 +6,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "db/collection/rows.h"
-#include "db/types/field_expiry.h"
+#include "db/types/hash/field_expiry.h"
 #include "sim/world/world.h"
 
 #define ENTRIES_MAX 100000

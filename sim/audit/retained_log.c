@@ -1,9 +1,9 @@
 #include "sim/audit/retained_log.h"
 
-#include "node/raft/archive_holds.h"
-#include "node/raft/groups.h"
-#include "node/raft/snapshot_status.h"
-#include "sim/fault/atlas.h"
+#include "node/groups/groups.h"
+#include "node/raft/log/archive_holds.h"
+#include "node/raft/snapshot/status.h"
+#include "sim/fault/budget.h"
 #include "sim/world/world.h"
 
 /* An interrupted catch-up keeps its log for so long. */

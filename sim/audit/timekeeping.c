@@ -1,7 +1,7 @@
 #include "sim/audit/timekeeping.h"
 
 #include "core/hlc/clock_vote.h"
-#include "sim/fault/atlas.h"
+#include "sim/fault/budget.h"
 #include "sim/world/world.h"
 
 /* Between the steps that stay, which add up to a minute or two, and one of an hour. */

@@ -1,12 +1,12 @@
 /* Restores the simulated archive to several times. Each time, the export must have the crossers'
  * accounts once each, and they must add up to 0. The whole log must give the replicas' rows
  * and checksums. */
+#include "base/backup/record.h"
 #include "base/check.h"
 #include "base/err.h"
-#include "base/record.h"
 #include "core/hlc/hlc.h"
 #include "db/machine/keys.h"
-#include "node/offline/replay_checksum.h"
+#include "node/offline/replay/checksum.h"
 #include "sim/audit/digest.h"
 #include "sim/check/archive.h"
 #include "sim/world/world.h"

@@ -1,5 +1,5 @@
 #include "db/machine/machine.h"
-#include "front/session.h"
+#include "front/session/session.h"
 #include "sim/check/checks.h"
 
 #define GATED_SIZE_MAX 256 /* They carry no entries. */

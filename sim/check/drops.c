@@ -3,8 +3,8 @@
 #include "base/check.h"
 #include "base/min_max.h"
 #include "base/os/heap.h"
+#include "node/groups/groups.h"
 #include "node/leaderless/shards.h"
-#include "node/raft/groups.h"
 
 #define CHECKER    "drops"
 #define GROUPS_MAX 8

@@ -12,7 +12,7 @@
 #define Q_SIM_CHECK_DROPS_H
 
 #include "sim/check/violation.h"
-#include "sim/world/ward.h"
+#include "sim/world/testnet.h"
 
 struct drops;
 

@@ -3,8 +3,8 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "core/cluster/version.h"
-#include "node/control/membership/claims.h"
 #include "node/control/membership/membership.h"
+#include "node/control/membership/split_brain.h"
 
 #define CHECKER "one_cluster"
 /* Claims are repeated every second. */

@@ -17,7 +17,7 @@
 #define Q_SIM_CHECK_ONE_CLUSTER_H
 
 #include "sim/check/violation.h"
-#include "sim/world/ward.h"
+#include "sim/world/testnet.h"
 
 #define ONE_CLUSTER_SEEN_MAX   32
 #define ONE_CLUSTER_FENCED_MAX 64

@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "base/os/heap.h"
-#include "sim/crash/cuts.h"
+#include "sim/crash/crash_points.h"
 #include "sim/crash/trial.h"
 #include "sim/crash/workloads.h"
 

@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/os/heap.h"
-#include "sim/world/wrapped_engine.h"
+#include "sim/world/storage/wrapped_engine.h"
 
 #include <stdlib.h>
 

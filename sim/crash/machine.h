@@ -2,7 +2,7 @@
  *
  * Reads see everything written so far, as a page cache would show it; what is on the platter is the
  * tape's business. Nothing fails here but a sync that is told to, because of what it leaves behind:
- * faults that return errors are the simulator's (sim/world/disk).
+ * faults that return errors are the simulator's (sim/world/storage/disk).
  */
 #ifndef Q_SIM_CRASH_MACHINE_H
 #define Q_SIM_CRASH_MACHINE_H

@@ -3,9 +3,9 @@
 #include "base/hash.h"
 #include "base/os/heap.h"
 #include "node/control/lifecycle/lifecycle.h"
-#include "node/raft/groups.h"
+#include "node/groups/groups.h"
 #include "sim/crash/script.h"
-#include "sim/crash/script_stream.h"
+#include "sim/crash/script_snapshot.h"
 
 #include <stdio.h>
 

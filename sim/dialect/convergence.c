@@ -1,6 +1,6 @@
 #include "sim/dialect/convergence.h"
 
-#include "node/leaderless/replica_status.h"
+#include "node/leaderless/inspect/replica_status.h"
 #include "sim/dialect/admin.h"
 #include "sim/dialect/hosts.h"
 #include "sim/run/trace.h"

@@ -3,7 +3,7 @@
 #ifndef Q_SIM_DIALECT_DRIVER_H
 #define Q_SIM_DIALECT_DRIVER_H
 
-#include "front/http/http_dialect.h"
+#include "front/http/dialect.h"
 #include "sim/dialect/sockets.h"
 #include "sim/dialect/testbed.h"
 

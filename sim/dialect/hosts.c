@@ -2,14 +2,14 @@
 
 #include "base/check.h"
 #include "base/err.h"
-#include "compat/common/node/rescue_alone.h"
-#include "front/going_alone.h"
-#include "front/turn.h"
+#include "compat/common/node/force_single_node.h"
+#include "front/force_single_node.h"
+#include "front/session/turn.h"
 #include "node/control/map/removal.h"
 #include "sim/dialect/driver.h"
 #include "sim/dialect/kept_data.h"
 #include "sim/operator/profiles.h"
-#include "sim/world/engine.h"
+#include "sim/world/storage/engine.h"
 
 #include <stdio.h>
 

@@ -4,10 +4,10 @@
 #include "base/os/heap.h"
 #include "db/machine/versions.h"
 #include "node/control/map/removal.h"
+#include "node/groups/groups.h"
 #include "node/leaderless/shards.h"
-#include "node/offline/rescue_jar.h"
-#include "node/raft/groups.h"
-#include "sim/world/engine.h"
+#include "node/offline/offline_node.h"
+#include "sim/world/storage/engine.h"
 
 #define ERROR_SIZE 512
 

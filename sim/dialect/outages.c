@@ -8,7 +8,8 @@
 #include <inttypes.h>
 
 #define BEGIN_WITHIN_MS 2500
-/* TCP holds unacknowledged bytes for so long, and then breaks the connection (net/peer_link.h). */
+/* TCP holds unacknowledged bytes for so long, and then breaks the connection
+ * (net/peer/peer_link.h). */
 #define TCP_TIMEOUT_MS 3000
 
 enum outage_kind { OUTAGE_CRASH, OUTAGE_WIPE, OUTAGE_PAUSE, OUTAGE_PARTITION, OUTAGE_KINDS };

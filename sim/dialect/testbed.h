@@ -7,10 +7,10 @@
 #ifndef Q_SIM_DIALECT_TESTBED_H
 #define Q_SIM_DIALECT_TESTBED_H
 
-#include "front/session.h"
+#include "front/session/session.h"
 #include "sim/check/models/write_order.h"
 #include "sim/dialect/losses.h"
-#include "sim/world/ward_storage.h"
+#include "sim/world/testnet_storage.h"
 
 #define TESTBED_HOSTS       7
 #define TESTBED_HOST_SETS   (2U << TESTBED_HOSTS)

@@ -1,6 +1,6 @@
 #include "sim/fault/benign.h"
 
-#include "sim/fault/fault_kinds.h"
+#include "sim/fault/kinds.h"
 
 #define FORMING_US   (3 * SECOND)
 #define RECOVERY_US  (3 * SECOND)

@@ -3,7 +3,7 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "node/raft/leadership.h"
-#include "sim/fault/fault_kinds.h"
+#include "sim/fault/kinds.h"
 #include "sim/world/draw.h"
 
 #define KIB UINT64_C(1024)

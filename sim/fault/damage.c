@@ -3,8 +3,8 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/os/heap.h"
-#include "node/leaderless/replica_status.h"
-#include "sim/fault/atlas.h"
+#include "node/leaderless/inspect/replica_status.h"
+#include "sim/fault/budget.h"
 #include "sim/world/world.h"
 
 #include <stdio.h>

@@ -83,7 +83,7 @@ struct damage {
     struct engine *own_engine;
 };
 
-/* ---- sim/fault/fault_damage.c begins it ---- */
+/* ---- sim/fault/disk_damage.c begins it ---- */
 
 /* The machine is to come back with this. It must be up. */
 void damage_begin(struct host *host, enum damage_kind kind);
@@ -98,7 +98,7 @@ void damage_clear_away(struct world *world);
 /* True while a machine is being judged: no fault begins. */
 bool damage_needs_calm(const struct world *world);
 
-/* ---- sim/world/host.c asks at its turns ---- */
+/* ---- sim/world/host/host.c asks at its turns ---- */
 
 /* False: the others are not ready yet; try again. */
 bool damage_may_start(struct host *host);

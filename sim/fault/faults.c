@@ -1,7 +1,7 @@
 /* What goes wrong and when: each class that is on comes again and again at its own mean interval.
  */
 #include "base/hash.h"
-#include "sim/fault/fault_kinds.h"
+#include "sim/fault/kinds.h"
 #include "sim/world/draw.h"
 
 struct fault_kind {

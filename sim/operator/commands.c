@@ -3,10 +3,10 @@
 #include "base/err.h"
 #include "core/cluster/change/member_command.h"
 #include "front/dead_nodes.h"
-#include "node/control/disaster/rescue.h"
+#include "node/control/disaster/recover.h"
 #include "node/control/health/local_status.h"
 #include "sim/operator/session.h"
-#include "sim/world/engine.h"
+#include "sim/world/storage/engine.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -166,7 +166,7 @@ static void apply(struct session *session,
         close_disk(fleet, survivors->places[i]);
     }
     fleet_adopt(fleet, plan->map);
-    /* sim/fault/rescue.c judges what a recovery keeps. */
+    /* sim/fault/majority_loss.c judges what a recovery keeps. */
     for (size_t i = 0; i < session->key_count; i++) {
         session->keys[i].may_be_lost = true;
     }

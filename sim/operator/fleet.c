@@ -6,7 +6,7 @@
 #include "db/map_buf.h"
 #include "sim/operator/profiles.h"
 #include "sim/world/clock.h"
-#include "sim/world/engine.h"
+#include "sim/world/storage/engine.h"
 
 #include <stdarg.h>
 #include <stdio.h>

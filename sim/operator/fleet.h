@@ -11,7 +11,7 @@
 #include "core/cluster/epoch.h"
 #include "sim/check/one_cluster.h"
 #include "sim/check/tolerance.h"
-#include "sim/world/ward_storage.h"
+#include "sim/world/testnet_storage.h"
 
 #define FLEET_CHECKER "operator"
 

@@ -1,7 +1,8 @@
 /* Random commands about keyspaces, as an operator would issue them by the map of some node.
  *
- * The operator's runs (operator.h) and the steward of whole runs (sim/workload/steward.h) both draw
- * from here. A command may be one that the map refuses.
+ * The operator's runs (operator.h) and the steward of whole runs
+ * (sim/workload/admin/admin_client.h) both draw from here. A command may be one that the map
+ * refuses.
  */
 #ifndef Q_SIM_OPERATOR_KEYSPACE_COMMANDS_H
 #define Q_SIM_OPERATOR_KEYSPACE_COMMANDS_H

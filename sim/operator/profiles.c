@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "base/err.h"
-#include "sim/world/ward.h"
+#include "sim/world/testnet.h"
 
 /* The leaderless keyspace of a dialect, whose shards are dealt out to the founders. */
 static void add_own_keyspace(struct prng *prng, size_t founders, struct node_options *options)

@@ -2,9 +2,9 @@
 
 #include "base/hash.h"
 #include "core/raft/configuration.h"
-#include "db/machine/meter.h"
-#include "sim/workload/swapper.h"
-#include "sim/workload/teller.h"
+#include "db/machine/memory/meter.h"
+#include "sim/workload/commands/swap_db.h"
+#include "sim/workload/transactions/bank_client.h"
 #include "sim/world/draw.h"
 #include "sim/world/world.h"
 

@@ -3,8 +3,8 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "node/links/peer_message.h"
-#include "node/raft/snapshot_message.h"
-#include "node/router/request_times.h"
+#include "node/raft/snapshot/message.h"
+#include "node/router/request/request_times.h"
 #include "sim/world/world.h"
 
 #include <inttypes.h>

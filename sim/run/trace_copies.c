@@ -1,7 +1,7 @@
 /* What leaderless replicas say, in words. */
 #include "base/err.h"
 #include "core/leaderless/message.h"
-#include "node/leaderless/replica_status.h"
+#include "node/leaderless/inspect/replica_status.h"
 #include "node/links/pieces.h"
 #include "node/node.h"
 #include "sim/run/trace.h"

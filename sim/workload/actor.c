@@ -4,7 +4,7 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "node/links/upgrade.h"
-#include "sim/fault/atlas.h"
+#include "sim/fault/budget.h"
 #include "sim/world/draw.h"
 #include "sim/world/world.h"
 

@@ -3,7 +3,7 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "base/os/heap.h"
-#include "sim/fault/atlas.h"
+#include "sim/fault/budget.h"
 #include "sim/workload/versions.h"
 #include "sim/world/draw.h"
 #include "sim/world/world.h"

@@ -2,7 +2,7 @@
 #ifndef Q_SIM_WORKLOAD_CLIENT_H
 #define Q_SIM_WORKLOAD_CLIENT_H
 
-#include "front/session.h"
+#include "front/session/session.h"
 #include "sim/run/options.h"
 #include "sim/workload/workload.h"
 #include "sim/world/events.h"

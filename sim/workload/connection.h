@@ -3,7 +3,7 @@
 #define Q_SIM_WORKLOAD_CONNECTION_H
 
 #include "base/prng.h"
-#include "front/session.h"
+#include "front/session/session.h"
 #include "sim/world/events.h"
 
 struct world;

@@ -1,7 +1,7 @@
 #include "sim/workload/session_token.h"
 
-#include "front/resp/resp_session.h"
-#include "front/session_private.h"
+#include "front/resp/session.h"
+#include "front/session/session_private.h"
 
 const struct token *session_token_of(const struct session *session)
 {

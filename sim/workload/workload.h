@@ -10,12 +10,12 @@
 
 #include "base/os/buf.h"
 #include "base/prng.h"
-#include "sim/audit/tally.h"
+#include "sim/audit/key_count.h"
 #include "sim/check/history/history.h"
 #include "sim/check/violation.h"
 #include "sim/run/options.h"
-#include "sim/workload/many.h"
-#include "sim/workload/oddities.h"
+#include "sim/workload/edge_cases.h"
+#include "sim/workload/multi_key.h"
 #include "sim/workload/resp_reader.h"
 
 #define WORKLOAD_KEYS_MAX    8 /* Per class. */
@@ -47,7 +47,7 @@ struct operation {
     char key[WORKLOAD_KEY_SIZE];
     bool is_local;         /* LEVEL local: judged apart, not in the history. */
     uint32_t max_stale_ms; /* MAXSTALE of a local read; 0 = none. */
-    uint8_t oddity;        /* Not 0: one of sim/workload/oddities, not in the history. */
+    uint8_t oddity;        /* Not 0: one of sim/workload/edge_cases, not in the history. */
     struct many many;      /* Kind not 0: a command on several keys instead. */
     enum tally_step tally; /* Not 0: a count of all keys instead. */
     char request_id[64];   /* Empty = none. */
@@ -136,7 +136,7 @@ bool operation_answer(const struct operation *operation,
 bool workload_wrote(const struct workload *workload, const char *key, struct bytes value);
 /* The key's number for workload_closing. */
 uint32_t workload_key(const struct workload *workload, const char *key);
-/* False for what no history holds, and for what it holds in parts (sim/workload/many). */
+/* False for what no history holds, and for what it holds in parts (sim/workload/multi_key). */
 bool operation_is_judged(const struct operation *operation);
 /* True when it may change something that histories judge. */
 bool operation_writes(const struct operation *operation);

@@ -1,17 +1,17 @@
 /* The simulated network between nodes: directed links that delay, lose, double and reorder frames.
  *
  * Each node has a connection of its own to each other one and knows of that alone, as in the server
- * (net/peer_link): it is up, down, or half open, when the far end is gone and the near end has not
- * noticed. Breaking it kills what is in flight, as TCP does. Blocking is per direction and silent:
- * frames vanish, the connection seems to stand. What arrives is real bytes of wire/frame, so a
- * flipped bit, a missing end or a wrong address is found by the production code or by nobody.
+ * (net/peer/peer_link): it is up, down, or half open, when the far end is gone and the near end has
+ * not noticed. Breaking it kills what is in flight, as TCP does. Blocking is per direction and
+ * silent: frames vanish, the connection seems to stand. What arrives is real bytes of wire/frame,
+ * so a flipped bit, a missing end or a wrong address is found by the production code or by nobody.
  *
  * With the option link_rate, each link has that bandwidth for the whole run. Frames leave the
  * sender's queue in order, and arrive when their last byte does. A cap is a fault that lowers the
  * rate for a while.
  *
  * Frames flagged FRAME_CONTROL have their own queue and order, like the server's control connection
- * (net/control_link). The two queues share the link's bandwidth and its faults.
+ * (net/peer/control_link). The two queues share the link's bandwidth and its faults.
  *
  * From cluster version 5 on, wire/duplex may return a frame on the receiver's connection. It then
  * has the bandwidth and the blocks of its own direction, but that connection's order and fate.
@@ -28,7 +28,7 @@
 #include "wire/duplex.h"
 #include "wire/frame.h"
 
-/* The sender's queue of a link without a cap: PEER_QUEUE_SIZE_MAX of net/peer_link.h. */
+/* The sender's queue of a link without a cap: PEER_QUEUE_SIZE_MAX of net/peer/peer_link.h. */
 #define NETWORK_QUEUE_MAX (UINT64_C(64) << 20)
 
 /* What can be wrong with one frame. */

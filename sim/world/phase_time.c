@@ -2,8 +2,8 @@
 
 #include "base/min_max.h"
 #include "node/control/rebalance/resharding.h"
-#include "sim/fault/atlas.h"
-#include "sim/workload/archiver.h"
+#include "sim/fault/budget.h"
+#include "sim/workload/admin/archiver.h"
 
 /* A node installs the snapshots of its groups one after the other, each with a flush. */
 static uint64_t snapshots_awaited(const struct host *host)

@@ -3,19 +3,19 @@
 
 #include "base/check.h"
 #include "base/os/heap.h"
-#include "node/raft/groups.h"
+#include "node/groups/groups.h"
 #include "sim/audit/footprint.h"
 #include "sim/audit/heap_count.h"
-#include "sim/fault/atlas.h"
-#include "sim/fault/stranding.h"
-#include "sim/workload/archiver.h"
-#include "sim/workload/leader_moves.h"
+#include "sim/fault/budget.h"
+#include "sim/fault/stranded_writes.h"
+#include "sim/workload/admin/archiver.h"
+#include "sim/workload/admin/leader_moves.h"
 #include "sim/workload/mixed/mixed.h"
-#include "sim/world/cold_engine.h"
 #include "sim/world/draw.h"
-#include "sim/world/host_access.h"
-#include "sim/world/host_history.h"
+#include "sim/world/host/access.h"
+#include "sim/world/host/retained_log.h"
 #include "sim/world/phase_time.h"
+#include "sim/world/storage/cold_engine.h"
 
 #include <stdio.h>
 

@@ -22,39 +22,39 @@
 #include "sim/check/progress.h"
 #include "sim/fault/benign.h"
 #include "sim/fault/catch_up.h"
-#include "sim/fault/silent.h"
+#include "sim/fault/silent_corruption.h"
 #include "sim/run/coverage.h"
 #include "sim/run/options.h"
 #include "sim/run/partitions.h"
 #include "sim/run/trace.h"
 #include "sim/workload/actor.h"
-#include "sim/workload/cache.h"
-#include "sim/workload/cacher.h"
+#include "sim/workload/admin/admin_client.h"
+#include "sim/workload/admin/backup_client.h"
+#include "sim/workload/admin/expiry_hold.h"
 #include "sim/workload/canary.h"
 #include "sim/workload/client.h"
-#include "sim/workload/consumer.h"
-#include "sim/workload/contender.h"
-#include "sim/workload/copier.h"
-#include "sim/workload/crosser.h"
-#include "sim/workload/crowd.h"
+#include "sim/workload/commands/consumer.h"
+#include "sim/workload/commands/functions.h"
+#include "sim/workload/commands/large_commands.h"
+#include "sim/workload/commands/model_client.h"
+#include "sim/workload/commands/move_key.h"
+#include "sim/workload/commands/pipeliner.h"
+#include "sim/workload/commands/pubsub.h"
+#include "sim/workload/commands/script_kill.h"
+#include "sim/workload/commands/swap_db.h"
+#include "sim/workload/commands/tracking_client.h"
+#include "sim/workload/commands/watch_client.h"
 #include "sim/workload/expiring.h"
-#include "sim/workload/expiry_hold.h"
-#include "sim/workload/functions.h"
-#include "sim/workload/killer.h"
-#include "sim/workload/large_commands.h"
-#include "sim/workload/model_client.h"
-#include "sim/workload/mover.h"
-#include "sim/workload/onlooker.h"
-#include "sim/workload/pipeliner.h"
-#include "sim/workload/pubsub.h"
-#include "sim/workload/rover.h"
-#include "sim/workload/rush.h"
-#include "sim/workload/steward.h"
-#include "sim/workload/swapper.h"
-#include "sim/workload/teller.h"
+#include "sim/workload/leaderless/causal_client.h"
+#include "sim/workload/leaderless/contender.h"
+#include "sim/workload/leaderless/feed_cache.h"
+#include "sim/workload/transactions/bank_client.h"
+#include "sim/workload/transactions/cross_shard.h"
+#include "sim/workload/transactions/group_commit.h"
+#include "sim/workload/transactions/hot_keys.h"
 #include "sim/workload/workload.h"
 #include "sim/world/events.h"
-#include "sim/world/host.h"
+#include "sim/world/host/host.h"
 #include "sim/world/network.h"
 
 #define PARTITIONS_MAX    16
@@ -234,15 +234,15 @@ void world_meet_groups(struct world *world, group_id next);
 /* Folds a step into the hash. */
 void world_note(struct world *world, uint64_t a, uint64_t b);
 
-/* alone.c: */
+/* solo_restart.c: */
 /* Starts each node on its own disk alone and compares its state. Nothing may come after it. */
 void alone_judge(struct world *world);
 
-/* rescue.c: */
+/* majority_loss.c: */
 /* In some seeds: a part of the run again, after which a majority of the disks is lost for ever. */
 void rescue_judge(struct world *world);
 
-/* watch.c: */
+/* progress_watch.c: */
 /* A look at whether the cluster goes on as it should while there are faults. */
 void watch_progress(struct world *world);
 /* A message and its answer with a save in between, nearly always. */
@@ -250,7 +250,7 @@ uint64_t watch_round_trip_us(const struct sim_options *options);
 /* The node has been given the operation. */
 void watch_asked(struct world *world, node_id id, const struct operation *operation);
 
-/* faults.c, fault_links.c: */
+/* faults.c, fault/links.c: */
 void faults_init(struct world *world);
 void faults_happen(struct world *world, const struct event *event);
 void faults_end(struct world *world, const struct event *event);
@@ -261,7 +261,7 @@ void faults_reset(struct world *world, node_id a, node_id b);
 void faults_break(struct world *world, node_id from, node_id to);
 /* That connection is gone, and `from` notices seconds later. */
 void faults_half_open(struct world *world, node_id from, node_id to);
-/* fault_restarts.c, for a process that may be in a crash loop: before its start; whether the start
+/* restarts.c, for a process that may be in a crash loop: before its start; whether the start
  * failed because it died; after the start. */
 void faults_starting(struct host *host);
 bool faults_died_in_start(struct host *host);
@@ -270,11 +270,11 @@ void faults_started(struct host *host);
 void faults_mend_later(struct host *host, uint64_t after_us);
 /* Ends all faults that are on, and starts what is down; others will begin. */
 void faults_quell(struct world *world);
-/* Ends all faults for good and starts what is down; only what is outside the core (sim/fault/atlas)
- * breaks for ever. */
+/* Ends all faults for good and starts what is down; only what is outside the core
+ * (sim/fault/budget) breaks for ever. */
 void faults_heal(struct world *world);
 
-/* judge.c: */
+/* final_checks.c: */
 /* How far the nodes' times for leaderless shards are apart. One that was alone when it started went
  * by its own clock, which may have been ahead, or the others are behind: nobody takes its writes
  * before his own time is there (docs/internals/leaderless.md, clocks; seeds 4240193, 4240736). */

@@ -1,6 +1,6 @@
 #include "cli/script_numbers.h"
 
-#include "cli/cluster_client.h"
+#include "cli/connect/cluster_client.h"
 
 #include <string.h>
 

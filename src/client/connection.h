@@ -8,9 +8,9 @@
 #define Q_CLIENT_CONNECTION_H
 
 #include "base/list.h"
+#include "client/byte_queue.h"
 #include "client/encode.h"
 #include "client/routes.h"
-#include "client/stream.h"
 #include "client/transport.h"
 #include "wire/resp_reply.h"
 
@@ -28,7 +28,7 @@ enum ticket_kind {
     TICKET_LOGIN,     /* Likewise, and may take long: the node hashes the password. */
     TICKET_QUEUED,    /* Part of a transaction, whose end has the next ticket of a request. */
     TICKET_CHECK,     /* INFO keyspace: the one that was selected must be the one that is meant. */
-    TICKET_KEYSPACES, /* INFO keyspace, TIME and CLUSTER SLOTS, of a scout (learn.c). */
+    TICKET_KEYSPACES, /* INFO keyspace, TIME and CLUSTER SLOTS, of a scout (discovery.c). */
     TICKET_TIME,
     TICKET_SLOTS,
     TICKET_TOKEN, /* Q.TOKEN. */

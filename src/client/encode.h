@@ -6,7 +6,7 @@
 #ifndef Q_CLIENT_ENCODE_H
 #define Q_CLIENT_ENCODE_H
 
-#include "client/stream.h"
+#include "client/byte_queue.h"
 
 #include <quorate/quorate.h>
 

@@ -12,12 +12,11 @@
  *                        +--- verdict: again +
  *
  * request.c  makes them, ends them, calls back        dispatch.c  chooses a node, writes commands
- * answer.c   takes replies, and connections that fail  learn.c     finds the cluster
- * poll.c     a turn: descriptors and time              watch.c     time-outs, nodes that are silent
- * cover.c    tokens that were lost                    routes.c, verdict.c  what is known
- * order.c    keeps requests in order
- * handle.c   open, close, settings                     calls.c, many.c, transaction.c
- * encode.c   a command with its options, as bytes
+ * receive.c   takes replies, and connections that fail  discovery.c     finds the cluster
+ * poll.c     a turn: descriptors and time              timeouts.c     time-outs, nodes that are
+ * silent token_recovery.c    tokens that were lost                    routes.c, retry_policy.c what
+ * is known order.c    keeps requests in order handle.c   open, close, settings calls.c,
+ * multi_key.c, transaction.c encode.c   a command with its options, as bytes
  *
  * Connections end in one place (answer_connection_failed) and are freed in another, between turns:
  * until then pointers to them stay good.
@@ -26,8 +25,8 @@
 #define Q_CLIENT_HANDLE_H
 
 #include "client/connection.h"
+#include "client/retry_policy.h"
 #include "client/tokens.h"
-#include "client/verdict.h"
 #include "db/command_options.h"
 
 #define ERROR_SIZE 600
@@ -143,7 +142,7 @@ struct quorate {
     /* Causality. */
     bool keeps_tokens; /* Each answer waits for its token. */
     bool lost_token;   /* Something was done of which no token tells. */
-    bool cover_failed; /* Of the reads that make up for that (cover.c), ... */
+    bool cover_failed; /* Of the reads that make up for that (token_recovery.c), ... */
     size_t cover_left; /* ... of which so many are under way. */
     struct tokens tokens;
 
@@ -229,7 +228,7 @@ int32_t order_slot(const struct quorate *db, const struct request *request);
 void order_note_doubt(struct quorate *db, const struct request *request);
 void order_deinit(struct quorate *db);
 
-/* ---- answer.c ---- */
+/* ---- receive.c ---- */
 
 /* Takes all whole replies that have come. */
 void answer_take(struct quorate *db, struct connection *connection);
@@ -243,13 +242,13 @@ void answer_connection_silent(struct quorate *db, struct connection *connection)
 /* What was answered is done, with its token or without. */
 void answer_release(struct quorate *db, struct connection *connection);
 
-/* ---- cover.c ---- */
+/* ---- token_recovery.c ---- */
 
 /* Begins to make up for a lost token, unless it is on the way. False: that cannot be done, or was
  * tried in vain. */
 bool cover_begin(struct quorate *db);
 
-/* ---- learn.c ---- */
+/* ---- discovery.c ---- */
 
 /* Begins to ask some node when that is due. */
 void learn(struct quorate *db);
@@ -261,7 +260,7 @@ void learn_answer(struct quorate *db,
 /* Does INFO keyspace still give our keyspace the number that was selected? */
 bool learn_is_same(const struct quorate *db, const struct quorate_reply *reply);
 
-/* ---- watch.c ---- */
+/* ---- timeouts.c ---- */
 
 /* Ends what is late, and doubts nodes that are silent. */
 void watch(struct quorate *db);

@@ -5,8 +5,8 @@
 #include "base/os/heap.h"
 #include "db/command.h"
 #include "db/machine/machine_private.h"
-#include "db/timeout.h"
-#include "db/types/stream_wait.h"
+#include "db/text/timeout.h"
+#include "db/types/stream/wait.h"
 
 enum syntax {
     SYNTAX_POP,   /* key... timeout */

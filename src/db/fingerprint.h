@@ -1,8 +1,8 @@
 /* What a request id stands for: the operation of its request, and the keys.
  *
  * The node that takes a write puts the fingerprint into the entry, and the shard remembers it with
- * the first reply (db/machine/ids.c). It is made before a request is split over shards, so all
- * parts have the same one, however a reshard divides the keys between two tries.
+ * the first reply (db/machine/request_ids/ids.c). It is made before a request is split over shards,
+ * so all parts have the same one, however a reshard divides the keys between two tries.
  *
  * Values, expiry times, conditions and levels are left out: a retry may compute them anew, or come
  * through another interface. docs/formats/storage.md specifies the hash, which must never change.

@@ -7,7 +7,7 @@
 #define Q_DB_OP_H
 
 #include "core/cluster/version.h"
-#include "db/key_spec.h"
+#include "db/keys/key_spec.h"
 
 enum command_flag {
     COMMAND_WRITE = 1 << 0,

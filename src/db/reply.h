@@ -16,7 +16,7 @@
  *   array of arrays of two)
  *
  * Two kinds are not for clients. The node that has the client's connection publishes their messages
- * and takes them out (db/publication.h):
+ * and takes them out (db/pubsub/publication.h):
  *
  *   'U' u32 size, bytes (publication) | 'W' u32 count, then so many 'U' and one more item
  *

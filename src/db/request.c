@@ -5,7 +5,7 @@
 #include "base/inline.h"
 #include "core/cluster/slot.h"
 #include "db/blocking.h"
-#include "db/effects.h"
+#include "db/script/effects.h"
 #include "db/transaction.h"
 
 /* Layout: op u8, or from 128 on u16 big endian with the top bit set | level u8 | flags u8 | present

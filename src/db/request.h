@@ -72,7 +72,7 @@ enum request_flag {
     /* Set by a leader, on any write: the shard stores the stamp of its last message from this entry
      * on (db/machine/message_stamp.h). Cluster version 5. */
     REQUEST_STAMP_MESSAGES = REQUEST_SCAN_STREAM,
-    /* Its id may be stored in a page (db/machine/id_store.h). Cluster version 2. */
+    /* Its id may be stored in a page (db/machine/request_ids/id_store.h). Cluster version 2. */
     REQUEST_PACK_ID = 1 << 23
 };
 

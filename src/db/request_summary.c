@@ -2,7 +2,7 @@
 
 #include "base/err.h"
 #include "base/os/heap.h"
-#include "db/effects.h"
+#include "db/script/effects.h"
 #include "db/transaction.h"
 
 #include <stdio.h>

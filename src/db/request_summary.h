@@ -5,7 +5,7 @@
 #ifndef Q_DB_REQUEST_SUMMARY_H
 #define Q_DB_REQUEST_SUMMARY_H
 
-#include "db/key_spec.h"
+#include "db/keys/key_spec.h"
 
 #define SUMMARY_TEXT_MAX      120
 #define SUMMARY_KEYS_SIZE_MAX 384

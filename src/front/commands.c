@@ -1,11 +1,11 @@
 #include "front/commands.h"
 
 #include "base/mark.h"
-#include "front/resp/resp_client_admin.h"
-#include "front/resp/resp_handlers.h"
-#include "front/resp/resp_info.h"
-#include "front/resp/resp_publish.h"
-#include "front/resp/resp_transfer.h"
+#include "front/resp/commands/client_admin.h"
+#include "front/resp/commands/info.h"
+#include "front/resp/commands/publish.h"
+#include "front/resp/commands/transfer.h"
+#include "front/resp/handlers.h"
 
 #include <stdio.h>
 

@@ -10,7 +10,7 @@
 #include "base/os/buf.h"
 #include "db/command.h"
 #include "db/request.h"
-#include "front/resp/resp_print.h"
+#include "front/resp/print.h"
 #include "node/leaderless/rounds/write_copy.h"
 
 struct resp_task;

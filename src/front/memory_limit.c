@@ -1,7 +1,7 @@
 #include "front/memory_limit.h"
 
-#include "front/metrics.h"
-#include "front/session.h"
+#include "front/session/session.h"
+#include "front/stats/metrics.h"
 
 #define MEASURE_EVERY_MS 100
 

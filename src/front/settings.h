@@ -1,4 +1,4 @@
-/* What CONFIG SET has changed on this node since it started (front/resp/resp_config.c). */
+/* What CONFIG SET has changed on this node since it started (front/resp/commands/config.c). */
 #ifndef Q_FRONT_SETTINGS_H
 #define Q_FRONT_SETTINGS_H
 

@@ -1,8 +1,8 @@
-/* Socket addresses of the textual ones of base/address.h. */
+/* Socket addresses of the textual ones of base/text/address.h. */
 #ifndef Q_NET_ADDRESS_H
 #define Q_NET_ADDRESS_H
 
-#include "base/address.h"
+#include "base/text/address.h"
 
 #include <sys/socket.h>
 

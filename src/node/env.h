@@ -34,7 +34,7 @@ struct fetch {
     uint64_t file_bytes; /* Read from data files. */
 };
 
-/* Reads the disk away from the node's thread (node/router/fetching.h). */
+/* Reads the disk away from the node's thread (node/router/read/async_read.h). */
 struct fetcher {
     void *context;
     /* Whether the disk is slow enough that reads should be tried without I/O first. */
@@ -56,7 +56,8 @@ struct env {
     struct files *files;
     struct engine *engine;
     const struct fetcher *fetcher; /* Borrowed. NULL = reads wait in the node's thread. */
-    struct memory_ledger *ledger;  /* Borrowed (base/ledger.h). NULL = nothing waits for memory. */
+    struct memory_ledger
+        *ledger; /* Borrowed (base/resources/ledger.h). NULL = nothing waits for memory. */
     /* CLOCK_BOOTTIME-like milliseconds; never goes back. */
     uint64_t (*monotonic_ms)(void *context);
     /* Milliseconds since 1970; may jump. Only hybrid logical clocks and request ids look at it. */

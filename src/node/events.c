@@ -2,20 +2,20 @@
 
 #include "node/context/context.h"
 #include "node/control/control.h"
-#include "node/control/rebalance/placing.h"
+#include "node/control/rebalance/reconfiguration.h"
 #include "node/control/rebalance/resharding.h"
+#include "node/groups/groups.h"
 #include "node/leaderless/shards.h"
 #include "node/links/peers.h"
 #include "node/links/pieces.h"
 #include "node/node.h"
-#include "node/raft/groups.h"
 #include "node/raft/liveness.h"
-#include "node/router/attached_reads.h"
 #include "node/router/blocking/blocking.h"
-#include "node/router/clean_ahead.h"
-#include "node/router/fetching.h"
-#include "node/router/large_replies.h"
-#include "node/router/requests.h"
+#include "node/router/delete_prefetch.h"
+#include "node/router/forward/large_replies.h"
+#include "node/router/read/async_read.h"
+#include "node/router/read/attached_reads.h"
+#include "node/router/request/requests.h"
 
 static void peer_added(struct peer *peer)
 {

@@ -2,14 +2,14 @@
 
 #include "node/background/bulk_scan.h"
 #include "node/context/context.h"
-#include "node/control/backup/cut.h"
+#include "node/control/backup/backup_snapshot.h"
 #include "node/control/lifecycle/lifecycle.h"
 #include "node/node.h"
-#include "node/raft/busy.h"
-#include "node/raft/memory_limits.h"
-#include "node/router/assembly.h"
-#include "node/router/fetching.h"
-#include "node/router/requests.h"
+#include "node/raft/apply/memory_limits.h"
+#include "node/raft/stall_keepalive.h"
+#include "node/router/gather_memory.h"
+#include "node/router/read/async_read.h"
+#include "node/router/request/requests.h"
 
 /* After a wait of this length, requests are given more time. */
 #define BUSY_MS 100

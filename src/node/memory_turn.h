@@ -1,4 +1,4 @@
-/* The node's part of each tick of the memory ledger (base/ledger.h). */
+/* The node's part of each tick of the memory ledger (base/resources/ledger.h). */
 #ifndef Q_NODE_MEMORY_TURN_H
 #define Q_NODE_MEMORY_TURN_H
 

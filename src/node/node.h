@@ -15,9 +15,9 @@
 #include "db/request.h"
 #include "node/context/facts.h"
 #include "node/context/options.h"
-#include "node/control/health/routing.h"
-#include "node/control/membership/invite.h"
-#include "node/control/rebalance/planning.h"
+#include "node/control/health/routing_hints.h"
+#include "node/control/membership/join/invite.h"
+#include "node/control/rebalance/planner_driver.h"
 #include "node/env.h"
 #include "node/links/links.h"
 #include "node/node_status.h"
@@ -26,7 +26,7 @@
 #include "node/router/router.h"
 #include "store/engine.h"
 #include "store/file.h"
-#include "store/wal.h"
+#include "store/wal/wal.h"
 
 /* The parts (node/parts.h), all owned. A caller passes the one that a function asks for. */
 struct node {

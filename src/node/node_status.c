@@ -2,17 +2,17 @@
 
 #include "base/check.h"
 #include "node/context/context.h"
-#include "node/control/membership/joining.h"
+#include "node/control/membership/join/joining.h"
 #include "node/control/membership/membership.h"
-#include "node/leaderless/clock_driver.h"
-#include "node/leaderless/time_lead.h"
+#include "node/groups/groups.h"
+#include "node/leaderless/time/clock_driver.h"
+#include "node/leaderless/time/time_lead.h"
 #include "node/links/broadcast.h"
 #include "node/links/cluster_clock.h"
 #include "node/links/peers.h"
 #include "node/node.h"
-#include "node/raft/groups.h"
-#include "node/raft/resume_driver.h"
-#include "node/router/requests.h"
+#include "node/raft/rollback_driver.h"
+#include "node/router/request/requests.h"
 
 #include <stdio.h>
 

@@ -8,8 +8,8 @@
 #include "node/context/options.h"
 #include "node/env.h"
 #include "node/parts.h"
-#include "node/raft/group_status.h"
-#include "store/wal.h"
+#include "node/raft/inspect/group_status.h"
+#include "store/wal/wal.h"
 
 struct node_peer_status {
     node_id id;

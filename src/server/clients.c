@@ -1,7 +1,7 @@
 /* Connections of clients are sessions: net's table of functions, filled by front's. */
 #include "base/err.h"
 #include "base/os/log.h"
-#include "front/http/http_overflow.h"
+#include "front/http/overflow.h"
 #include "server/server_private.h"
 
 #include <stdio.h>

@@ -12,9 +12,9 @@
 #include "base/os/clock.h"
 #include "base/os/log.h"
 #include "core/cluster/processes.h"
-#include "node/leaderless/replica_status.h"
+#include "node/leaderless/inspect/replica_status.h"
+#include "server/directory/removed_data.h"
 #include "server/notify.h"
-#include "server/removed_data.h"
 #include "server/server_private.h"
 
 #include <signal.h>

@@ -2,7 +2,7 @@
 
 #include "base/os/heap.h"
 #include "base/os/log.h"
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 
 #include <errno.h>
 #include <poll.h>

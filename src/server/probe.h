@@ -12,7 +12,7 @@
 #ifndef Q_SERVER_PROBE_H
 #define Q_SERVER_PROBE_H
 
-#include "front/stop_verdict.h"
+#include "front/stop_check.h"
 #include "net/loop.h"
 
 #define PROBE_NAME_SIZE 64

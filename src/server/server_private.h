@@ -2,28 +2,28 @@
 #ifndef Q_SERVER_SERVER_PRIVATE_H
 #define Q_SERVER_SERVER_PRIVATE_H
 
-#include "front/metrics.h"
-#include "front/session.h"
-#include "net/control_link.h"
-#include "net/keepalive.h"
-#include "net/listener.h"
+#include "front/session/session.h"
+#include "front/stats/metrics.h"
+#include "net/listener/listener.h"
 #include "net/loop.h"
-#include "net/peer_input.h"
-#include "net/peer_link.h"
+#include "net/peer/control_link.h"
+#include "net/peer/keepalive.h"
+#include "net/peer/peer_input.h"
+#include "net/peer/peer_link.h"
 #include "net/worker.h"
 #include "server/certificates.h"
-#include "server/data_directory.h"
 #include "server/dev/lab_board.h"
-#include "server/exchange.h"
-#include "server/fetch_threads.h"
-#include "server/flush_thread.h"
-#include "server/history_recorder.h"
-#include "server/log_reader.h"
-#include "server/memory_host.h"
-#include "server/password_worker.h"
-#include "server/recent_misses.h"
+#include "server/directory/data_directory.h"
+#include "server/directory/storage_watch.h"
+#include "server/memory/memory_host.h"
+#include "server/memory/recent_misses.h"
 #include "server/server.h"
-#include "server/storage_watch.h"
+#include "server/stats/history_recorder.h"
+#include "server/threads/exchange.h"
+#include "server/threads/fetch_threads.h"
+#include "server/threads/flush_thread.h"
+#include "server/threads/log_reader.h"
+#include "server/threads/password_worker.h"
 
 /* Connections of the native HTTP interface at a time: probes, scrapers and people, not the load. */
 #define HTTP_CLIENTS_MAX 1024
@@ -164,7 +164,7 @@ void server_stop_node(struct server *server);
 /* Ends the process if files of the running node are gone. */
 void server_check_directory(const struct server *server);
 
-/* alone.c: once per turn, does what front.going_alone wants. */
+/* recover/force_single_node.c: once per turn, does what front.going_alone wants. */
 void server_go_on_alone(struct server *server);
 uint64_t server_alone_deadline(const struct server *server);
 

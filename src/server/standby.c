@@ -4,7 +4,7 @@
 #include "base/os/clock.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
-#include "front/http/http_answer.h"
+#include "front/http/answer.h"
 #include "server/config/cell_config.h"
 #include "server/notify.h"
 #include "server/probe.h"

@@ -5,7 +5,7 @@
  * the memtables, its own WAL being off), and after a crash exactly such a prefix is left. The node
  * replays its own log above the applied index that it stores in each batch.
  * All calls come from the owner's thread; RocksDB may be written and flushed by one other thread
- * instead, as store/table.h does, and others read through engine_reader_new.
+ * instead, as store/cache/write_cache.h does, and others read through engine_reader_new.
  * Returns: Q_OK, Q_ENOTFOUND, Q_EIO, Q_ECORRUPT, Q_ENOSPC.
  */
 #ifndef Q_STORE_ENGINE_H

@@ -7,8 +7,8 @@
 #ifndef Q_STORE_INGESTER_H
 #define Q_STORE_INGESTER_H
 
+#include "store/cache/write_cache.h"
 #include "store/file.h"
-#include "store/table.h"
 
 /* Below the data directory. The caller creates and syncs the directory, and removes the parts. */
 #define INGEST_DIRECTORY   "snapshots"

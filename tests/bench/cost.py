@@ -34,7 +34,7 @@ BUDGETS = ROOT / "tests" / "bench" / "cost_budgets.json"
 PATIENT = [DEFAULT_SHARDS, "--heartbeat-ms", 500, "--election-min-ms", 4000, "--election-max-ms",
            8000, "--request-timeout-ms", 60000, "--prefer-leader-ms", 0,
            "--slow-log-us", 60_000_000]
-# Reading an absent key from RocksDB makes the disk look slow for so long (src/store/disk_speed.c).
+# Reading an absent key from RocksDB makes the disk look slow for so long (rocks/disk_speed.c).
 SLOW_DISK_S = 5
 TIMERS = ("on_housekeeping", "planning_turn", "compaction_tick", "disk_space_tick", "serverCron")
 STORAGE_THREAD = rb"rocksdb|flush_layer|LZ4_compress"

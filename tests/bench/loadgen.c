@@ -10,8 +10,8 @@
 #include "base/err.h"
 #include "base/os/clock.h"
 #include "base/os/heap.h"
+#include "cli/connect/socket.h"
 #include "cli/load/protocol.h"
-#include "cli/socket.h"
 #include "server/commands/commands.h"
 
 #include <poll.h>

@@ -189,7 +189,7 @@ def samples(heading):
 
 @case("the HTTP pages answer as documented, member by member")
 def http():
-    text = (ROOT / "src/front/http/http_native.c").read_text()
+    text = (ROOT / "src/front/http/native.c").read_text()
     pages = set(re.findall(r'HTTP_NEED_\w+, "(/[\w.]+)",', text))
     documented = re.findall(r"^## (/[\w.]+)$", (DOCS / "reference/http.md").read_text(), re.M)
     same(pages, set(documented), "HTTP pages")

@@ -3,7 +3,7 @@
 sent, its answers are held against the file, and in the end each answer of the file was seen.
 
 That the file has neither more nor fewer operations than the server is for
-tests/unit/front/http/http_routes_test.c.
+tests/unit/front/http/routes_test.c.
 """
 # time limit: 300 s
 import base64

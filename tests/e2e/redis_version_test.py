@@ -144,7 +144,8 @@ def settings():
 def neutral_fields():
     section = (ROOT / "docs/reference/info.md").read_text().split("### Neutral fields")[1]
     patterns = re.findall(r"`([\w*]+)`", section.split("\n#")[0])
-    names = re.findall(r'[" ](\w+):', (ROOT / "src/front/resp/neutral_values.c").read_text())
+    source = ROOT / "src/front/resp/commands/neutral_values.c"
+    names = re.findall(r'[" ](\w+):', source.read_text())
     expect(len(names) > 100)
     equal([name for name in names if not any(fnmatch.fnmatch(name, p) for p in patterns)], [])
 

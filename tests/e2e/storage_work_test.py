@@ -129,7 +129,7 @@ def leaderless_renewed(node, size):
 @linear("SCAN and RANDOMKEY after nearly all keys were deleted")
 def scans_after_deletions(node, size):
     """A flush may fall between any two commands. A DEL of KEYS_PER_DELETE keys leaves runs of
-    deleted rows above GAP_ROWS_MIN (store/gaps.h); every scan would cross shorter ones again."""
+    deleted rows above GAP_ROWS_MIN (cache/gaps.h); every scan would cross shorter ones again."""
     node.send(("SET", n, 1) for n in range(size))
     node.send(("DEL", *range(start, min(start + KEYS_PER_DELETE, size)))
               for start in range(2, size, KEYS_PER_DELETE))

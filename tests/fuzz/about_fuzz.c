@@ -1,7 +1,7 @@
 /* Fuzz: the addresses that nodes tell of themselves. Whatever is read can be used by a client, and
  * is written as the bytes it came from: the list is known by its hash. */
 #include "base/check.h"
-#include "node/control/membership/about.h"
+#include "node/control/membership/advertise.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

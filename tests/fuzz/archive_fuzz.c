@@ -3,10 +3,10 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/hash.h"
-#include "cli/backup/archive/catalog.h"
-#include "cli/backup/archive/envelope.h"
+#include "cli/backup/archive/format/catalog.h"
+#include "cli/backup/archive/format/envelope.h"
+#include "cli/backup/archive/format/segment.h"
 #include "cli/backup/archive/retention.h"
-#include "cli/backup/archive/segment.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

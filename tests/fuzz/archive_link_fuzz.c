@@ -1,7 +1,7 @@
 /* Fuzz: the links of an archive in format 2. The input is a sequence of them. A commit that is
  * accepted leaves a valid catalog, and one that is refused changes nothing. */
 #include "base/check.h"
-#include "cli/backup/archive/link.h"
+#include "cli/backup/archive/format/segment_header.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

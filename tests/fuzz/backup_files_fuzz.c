@@ -4,7 +4,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/hash.h"
-#include "cli/backup/shard_reader.h"
+#include "cli/backup/format/shard_reader.h"
 
 #include <stdlib.h>
 #include <unistd.h>

@@ -11,7 +11,7 @@
 #include "node/links/peers.h"
 #include "node/links/private.h"
 #include "node/links/upgrade.h"
-#include "sim/world/disk.h"
+#include "sim/world/storage/disk.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,7 +1,7 @@
 /* Fuzz: the head and the records of a STAGE entry. Whatever is read is written as the same bytes.
  */
 #include "base/check.h"
-#include "db/machine/copy_format.h"
+#include "db/machine/migration/copy_format.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,7 +1,7 @@
 /* Fuzz: PEER_FORWARD_CHECK and PEER_OUTCOMES. A body that is accepted has exactly one encoding. */
 #include "base/check.h"
-#include "node/router/check_message.h"
-#include "node/router/outcome_message.h"
+#include "node/router/forward/check_message.h"
+#include "node/router/forward/outcome_message.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

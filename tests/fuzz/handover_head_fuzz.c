@@ -1,7 +1,7 @@
 /* Fuzz: the head of a TAKE entry, with the ranges of evicted request ids. Whatever is read can be
  * added to a shard's ranges without losing any of it. */
 #include "base/check.h"
-#include "db/machine/handover.h"
+#include "db/machine/migration/slot_ownership.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,7 +1,7 @@
 /* libFuzzer target: stored HyperLogLogs. What is accepted can be counted, and is encoded so that it
  * decodes to the same registers. */
 #include "base/check.h"
-#include "db/types/hll.h"
+#include "db/types/hyperloglog/hll.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,7 +1,7 @@
 /* libFuzzer target: a page of request ids. Whatever is accepted can be walked, searched, and
  * written back to the same bytes. */
 #include "base/check.h"
-#include "db/machine/id_page.h"
+#include "db/machine/request_ids/id_page.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,6 +1,6 @@
 /* Fuzz: a page of logged messages. Whatever is read is written as the same bytes. */
 #include "base/check.h"
-#include "db/logged_messages.h"
+#include "db/pubsub/logged_messages.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,7 +1,7 @@
 /* Fuzz: the key ranges that a node is asked for. Those that are accepted ascend, and survive being
  * written and read again. */
+#include "base/backup/place_ranges.h"
 #include "base/check.h"
-#include "base/place_ranges.h"
 
 #define COUNT_MAX 64
 

@@ -1,8 +1,8 @@
 /* Fuzz: records of a cut and of a backup. No input may be read past its end, what is read is
  * written as the bytes it came from, and it does not matter in how many pieces they come. */
+#include "base/backup/record.h"
 #include "base/check.h"
 #include "base/err.h"
-#include "base/record.h"
 
 #include <stdlib.h>
 

@@ -4,7 +4,7 @@
 #include "base/err.h"
 #include "db/request.h"
 #include "db/types/encodings.h"
-#include "front/resp/resp_print.h"
+#include "front/resp/print.h"
 
 #include <stdlib.h>
 

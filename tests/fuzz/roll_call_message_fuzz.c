@@ -1,6 +1,6 @@
 /* Fuzz: probes and their answers. Whatever is read is written again as the same bytes. */
 #include "base/check.h"
-#include "compat/common/node/roll_call_message.h"
+#include "compat/common/node/member_probe_message.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

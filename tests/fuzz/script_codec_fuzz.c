@@ -1,7 +1,7 @@
 /* Fuzz: the codecs and the pattern matcher of scripts. The input is a format, a zero byte, and
  * data. Whatever decodes can be encoded again, and that decodes to as many values. */
 #include "base/check.h"
-#include "db/script/sandbox.h"
+#include "db/script/lua/sandbox.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,8 +1,8 @@
 /* libFuzzer target: the messages of a snapshot transfer, the rows of a chunk, and the list of
  * parts. What is accepted must be written back as the same bytes. */
 #include "base/check.h"
-#include "node/raft/snapshot_message.h"
-#include "node/raft/snapshot_parts.h"
+#include "node/raft/snapshot/message.h"
+#include "node/raft/snapshot/parts.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -2,11 +2,11 @@
  * bytes lose only their mark, and a quantity that was read can be printed and read again. */
 #include "base/check.h"
 #include "base/os/buf.h"
-#include "base/quantity.h"
-#include "base/rfc3339.h"
-#include "base/setting_line.h"
-#include "base/text.h"
-#include "base/utf8.h"
+#include "base/text/quantity.h"
+#include "base/text/rfc3339.h"
+#include "base/text/setting_line.h"
+#include "base/text/text.h"
+#include "base/text/utf8.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

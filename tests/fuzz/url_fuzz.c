@@ -1,7 +1,7 @@
 /* libFuzzer target: URLs and addresses. An address that was read survives formatting, and is then
  * read alike by the strict parser and as a URL. */
 #include "base/check.h"
-#include "base/url.h"
+#include "base/text/url.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

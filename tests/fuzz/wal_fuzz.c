@@ -9,8 +9,8 @@
 #include "base/hash.h"
 #include "base/os/heap.h"
 #include "harness/fault_files.h"
-#include "store/wal.h"
-#include "store/wal_format.h"
+#include "store/wal/format.h"
+#include "store/wal/wal.h"
 
 #include <stdio.h>
 

@@ -2,7 +2,7 @@
  * stream must be ascending and disjoint afterwards. */
 #include "base/check.h"
 #include "base/os/heap.h"
-#include "store/wal_internal.h"
+#include "store/wal/internal.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -8,7 +8,7 @@
 #include "node/context/identity.h"
 #include "node/context/view.h"
 #include "node/links/peer_message.h"
-#include "sim/world/disk.h"
+#include "sim/world/storage/disk.h"
 #include "wire/frame.h"
 
 #define WALL_MS UINT64_C(1700000000000)

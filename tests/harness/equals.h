@@ -15,10 +15,10 @@
 #include "base/prng.h"
 #include "core/leaderless/leaderless.h"
 #include "core/leaderless/message.h"
-#include "core/leaderless/past_round.h"
-#include "core/leaderless/read_round.h"
-#include "core/leaderless/stable.h"
-#include "core/leaderless/write_round.h"
+#include "core/leaderless/rounds/query_phase.h"
+#include "core/leaderless/rounds/read_round.h"
+#include "core/leaderless/rounds/write_round.h"
+#include "core/leaderless/stable_time.h"
 
 #define EQUALS_NODES_MAX   5
 #define EQUALS_COPIES      3

@@ -1,16 +1,16 @@
-/* node/control/membership/claims.h and its neighbours for tests that replace the node: it has met
- * no other cluster, and waits for nothing. */
+/* node/control/membership/split_brain.h and its neighbours for tests that replace the node: it has
+ * met no other cluster, and waits for nothing. */
 #ifndef Q_TESTS_HARNESS_FAKE_CLAIMS_H
 #define Q_TESTS_HARNESS_FAKE_CLAIMS_H
 
 #include "base/err.h"
-#include "compat/common/node/leaver.h"
+#include "compat/common/node/eviction_check.h"
 #include "node/control/health/local_status.h"
 #include "node/control/health/readiness.h"
-#include "node/control/membership/claims.h"
-#include "node/control/membership/ignored_list.h"
+#include "node/control/membership/boot/ignored_list.h"
 #include "node/control/membership/membership.h"
 #include "node/control/membership/set_aside.h"
+#include "node/control/membership/split_brain.h"
 
 #include <stdio.h>
 

@@ -1,8 +1,8 @@
-/* A disk probe (node/raft/disk_space.h) that reports what a test sets. */
+/* A disk probe (node/groups/disk_space.h) that reports what a test sets. */
 #ifndef Q_TESTS_HARNESS_FAKE_DISK_H
 #define Q_TESTS_HARNESS_FAKE_DISK_H
 
-#include "node/raft/disk_space.h"
+#include "node/groups/disk_space.h"
 
 struct fake_disk {
     struct disk_usage usage;

@@ -1,4 +1,4 @@
-/* A file system in memory that fails on demand, for tests of store/wal: see struct files.
+/* A file system in memory that fails on demand, for tests of store/wal/wal: see struct files.
  *
  * It keeps what a program sees (the page cache) apart from what a power cut leaves (the disk).
  * Unsynced writes reach the disk whole, torn or in any order, or never, as fault_crash is told;

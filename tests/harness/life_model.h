@@ -7,8 +7,8 @@
 #ifndef Q_TESTS_HARNESS_LIFE_MODEL_H
 #define Q_TESTS_HARNESS_LIFE_MODEL_H
 
-#include "core/leaderless/replica_life.h"
-#include "core/leaderless/stable.h"
+#include "core/leaderless/lifecycle/replica_life.h"
+#include "core/leaderless/stable_time.h"
 
 #define LIFE_NODES      4
 #define LIFE_WRITES_MAX 8

@@ -4,8 +4,8 @@
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "compat/common/node/policy.h"
-#include "node/raft/log_sender.h"
-#include "store/wal_history.h"
+#include "node/raft/log/log_sender.h"
+#include "store/wal/history.h"
 
 enum peer_message_type world_message_type(const struct world_message *message)
 {

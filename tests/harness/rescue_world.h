@@ -3,7 +3,7 @@
 #define Q_TESTS_HARNESS_RESCUE_WORLD_H
 
 #include "harness/node_world.h"
-#include "node/control/disaster/rescue.h"
+#include "node/control/disaster/recover.h"
 
 /* The surveys of some places and what follows from them. */
 struct rescue_case {

@@ -2,8 +2,8 @@
 #ifndef Q_TESTS_HARNESS_SESSION_WAITS_H
 #define Q_TESTS_HARNESS_SESSION_WAITS_H
 
-#include "front/resp/resp_pause.h"
-#include "front/session.h"
+#include "front/resp/commands/pause.h"
+#include "front/session/session.h"
 #include "front/tracking/tracking.h"
 
 /* Ends a pause, and gives up the feeds of tracking. False when the session waits for neither. */

@@ -11,7 +11,7 @@
 #include "base/hash.h"
 #include "base/prng.h"
 #include "harness/test.h"
-#include "store/wal.h"
+#include "store/wal/wal.h"
 
 #define MODEL_STREAMS ((size_t)3)
 #define MODEL_INDEXES ((size_t)320)

@@ -5,7 +5,7 @@
 
 #include "base/err.h"
 #include "harness/test.h"
-#include "store/wal.h"
+#include "store/wal/wal.h"
 
 #define SEGMENT ((size_t)8192)
 

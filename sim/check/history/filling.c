@@ -8,7 +8,7 @@
 #include "base/check.h"
 #include "base/os/heap.h"
 #include "base/prng.h"
-#include "sim/check/history/judge.h"
+#include "sim/check/history/checker.h"
 #include "sim/check/history/seen.h"
 
 #include <stdlib.h>

@@ -16,7 +16,7 @@
  */
 #include "base/check.h"
 #include "base/os/heap.h"
-#include "sim/check/history/judge.h"
+#include "sim/check/history/checker.h"
 
 #include <stdlib.h>
 

@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "base/os/heap.h"
-#include "sim/check/history/judge.h"
+#include "sim/check/history/checker.h"
 
 #define COUNT_FIRST 256
 #define HEADER      "quorate-history 1\n"

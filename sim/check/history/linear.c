@@ -1,7 +1,7 @@
 /* Linearizability of a history: each key by the judge that fits it. A history is linearizable if
  * and only if each of its keys is (Herlihy and Wing 1990, locality). */
+#include "sim/check/history/checker.h"
 #include "sim/check/history/history.h"
-#include "sim/check/history/judge.h"
 #include "sim/check/history/zones.h"
 
 static struct verdict undecided(const struct suit *suit)

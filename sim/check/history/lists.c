@@ -2,8 +2,8 @@
  * or doubled element for certain, where a search over registers finds only what happens to be read
  * again before it is overwritten. */
 #include "base/os/heap.h"
+#include "sim/check/history/checker.h"
 #include "sim/check/history/history.h"
-#include "sim/check/history/judge.h"
 
 #include <stdlib.h>
 

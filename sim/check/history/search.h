@@ -2,7 +2,7 @@
 #ifndef Q_SIM_CHECK_HISTORY_SEARCH_H
 #define Q_SIM_CHECK_HISTORY_SEARCH_H
 
-#include "sim/check/history/judge.h"
+#include "sim/check/history/checker.h"
 #include "sim/check/history/values.h"
 #include "sim/check/history/zones.h"
 

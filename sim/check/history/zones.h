@@ -20,7 +20,7 @@
 #ifndef Q_SIM_CHECK_HISTORY_ZONES_H
 #define Q_SIM_CHECK_HISTORY_ZONES_H
 
-#include "sim/check/history/judge.h"
+#include "sim/check/history/checker.h"
 
 #define BLOCK_NONE SIZE_MAX
 

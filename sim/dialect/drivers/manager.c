@@ -4,7 +4,7 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "compat/replicas/front/manager/manager.h"
-#include "front/http/http_session.h"
+#include "front/http/session.h"
 #include "sim/dialect/hosts.h"
 #include "sim/dialect/sockets.h"
 

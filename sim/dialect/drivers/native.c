@@ -1,7 +1,7 @@
 /* Drives native HTTP. A third of the keys each are linearizable in a Raft keyspace, and at the
  * levels `causal` and `quorum` in a leaderless one. After 503 nothing was done, and a request with
  * an Idempotency-Key takes effect once however often it is sent. */
-#include "front/http/http_dialect.h"
+#include "front/http/dialect.h"
 #include "sim/dialect/admin.h"
 #include "sim/dialect/hosts.h"
 

@@ -4,7 +4,7 @@
 
 #include "base/err.h"
 #include "compat/ring/wire/thrift.h"
-#include "front/http/http_dialect.h"
+#include "front/http/dialect.h"
 #include "sim/dialect/driver.h"
 
 #include <stdio.h>

@@ -3,7 +3,7 @@
 #include "base/hash.h"
 #include "base/os/heap.h"
 #include "node/links/upgrade.h"
-#include "sim/fault/atlas.h"
+#include "sim/fault/budget.h"
 #include "sim/workload/mixed/private.h"
 #include "sim/world/draw.h"
 
@@ -225,7 +225,7 @@ static void read_frames(struct mixed_client *client, struct buf *output)
     }
 }
 
-/* The session ends under the same conditions as in net/connection.c. */
+/* The session ends under the same conditions as in net/listener/connection.c. */
 static void collect(struct mixed_client *client)
 {
     struct session *session = client->connection.session;

@@ -1,6 +1,6 @@
 /* The model of a mixed client's connection. Each frame must be a push that the model allows, or a
  * reply that the oldest pending command can get. */
-#include "front/resp/resp_drop.h"
+#include "front/resp/drop.h"
 #include "sim/workload/mixed/private.h"
 
 #include <stdio.h>

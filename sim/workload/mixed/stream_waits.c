@@ -1,7 +1,7 @@
 /* The checker `stream_wait`: a blocked XREAD gets the first entry that is added while it waits,
  * even if the next command removes it. Only the leader keeps such an entry, so the promise ends
  * when the leader is replaced or cannot reach the reader's node. */
-#include "front/resp/resp_session.h"
+#include "front/resp/session.h"
 #include "sim/workload/mixed/private.h"
 
 uint64_t mixed_disturbances(const struct world *world)

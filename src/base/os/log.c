@@ -1,6 +1,6 @@
 #include "base/os/log.h"
 
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 
 #include <stdarg.h>
 #include <stdio.h>

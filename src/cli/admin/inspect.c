@@ -1,7 +1,7 @@
 #include "cli/admin/inspect.h"
 
 #include "base/os/buf.h"
-#include "cli/terminal.h"
+#include "cli/text/terminal.h"
 #include "wire/http.h"
 
 #include <string.h>

@@ -2,7 +2,7 @@
 #ifndef Q_CLI_ADMIN_INSPECT_H
 #define Q_CLI_ADMIN_INSPECT_H
 
-#include "cli/cluster_client.h"
+#include "cli/connect/cluster_client.h"
 
 struct inspect_request {
     struct cluster_client client;

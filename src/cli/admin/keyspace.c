@@ -1,8 +1,8 @@
 #include "cli/admin/keyspace.h"
 
 #include "base/err.h"
-#include "cli/plural.h"
-#include "cli/size_text.h"
+#include "cli/text/plural.h"
+#include "cli/text/size_text.h"
 
 #include <string.h>
 

@@ -2,7 +2,7 @@
 #ifndef Q_CLI_ADMIN_KEYSPACE_H
 #define Q_CLI_ADMIN_KEYSPACE_H
 
-#include "cli/cluster_client.h"
+#include "cli/connect/cluster_client.h"
 
 struct keyspace_request {
     struct cluster_client client;

@@ -1,8 +1,8 @@
 #include "cli/admin/leader.h"
 
 #include "base/os/clock.h"
-#include "cli/member_addresses.h"
-#include "cli/plural.h"
+#include "cli/connect/member_addresses.h"
+#include "cli/text/plural.h"
 
 #include <poll.h>
 #include <string.h>

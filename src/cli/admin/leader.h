@@ -3,7 +3,7 @@
 #ifndef Q_CLI_ADMIN_LEADER_H
 #define Q_CLI_ADMIN_LEADER_H
 
-#include "cli/cluster_client.h"
+#include "cli/connect/cluster_client.h"
 
 struct leader_request {
     struct cluster_client client;

@@ -2,7 +2,7 @@
 #ifndef Q_CLI_ADMIN_MAY_STOP_H
 #define Q_CLI_ADMIN_MAY_STOP_H
 
-#include "cli/cluster_client.h"
+#include "cli/connect/cluster_client.h"
 
 #define MAY_STOP_SELF 0 /* In place of a number: the node that is asked. */
 

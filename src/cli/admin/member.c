@@ -2,8 +2,8 @@
 
 #include "base/os/clock.h"
 #include "cli/admin/quorum.h"
-#include "cli/locator.h"
-#include "cli/plural.h"
+#include "cli/connect/locator.h"
+#include "cli/text/plural.h"
 
 #include <poll.h>
 

@@ -7,7 +7,7 @@
 #ifndef Q_CLI_ADMIN_MEMBER_H
 #define Q_CLI_ADMIN_MEMBER_H
 
-#include "cli/cluster_client.h"
+#include "cli/connect/cluster_client.h"
 
 struct member_request {
     struct cluster_client client;

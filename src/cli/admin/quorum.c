@@ -1,7 +1,7 @@
 #include "cli/admin/quorum.h"
 
 #include "base/os/heap.h"
-#include "cli/cluster_client.h"
+#include "cli/connect/cluster_client.h"
 
 #include <string.h>
 

@@ -2,8 +2,8 @@
 
 #include "base/os/clock.h"
 #include "cli/admin/member.h"
-#include "cli/locator.h"
-#include "cli/terminal.h"
+#include "cli/connect/locator.h"
+#include "cli/text/terminal.h"
 
 #include <poll.h>
 #include <string.h>

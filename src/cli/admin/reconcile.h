@@ -6,7 +6,7 @@
 #ifndef Q_CLI_ADMIN_RECONCILE_H
 #define Q_CLI_ADMIN_RECONCILE_H
 
-#include "cli/cluster_client.h"
+#include "cli/connect/cluster_client.h"
 
 struct reconcile_request {
     const struct cluster_client *client; /* Its locator need not have found a node yet. */

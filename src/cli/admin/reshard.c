@@ -3,7 +3,7 @@
 #include "base/os/clock.h"
 #include "cli/admin/keyspace.h"
 #include "cli/admin/reshard_forecast.h"
-#include "cli/plural.h"
+#include "cli/text/plural.h"
 
 #include <poll.h>
 #include <string.h>

@@ -1,7 +1,7 @@
 #include "cli/admin/reshard_forecast.h"
 
-#include "cli/member_addresses.h"
-#include "cli/terminal.h"
+#include "cli/connect/member_addresses.h"
+#include "cli/text/terminal.h"
 
 #include <string.h>
 

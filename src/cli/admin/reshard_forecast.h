@@ -3,7 +3,7 @@
 #ifndef Q_CLI_ADMIN_RESHARD_FORECAST_H
 #define Q_CLI_ADMIN_RESHARD_FORECAST_H
 
-#include "cli/cluster_client.h"
+#include "cli/connect/cluster_client.h"
 
 /* Combines a list of the nodes' answers. The caller owns the result. */
 json_t *reshard_forecast_merge(const json_t *answers, bool may_have_prefixes);

@@ -3,7 +3,7 @@
 #ifndef Q_CLI_ADMIN_SPLIT_BRAIN_H
 #define Q_CLI_ADMIN_SPLIT_BRAIN_H
 
-#include "cli/cluster_client.h"
+#include "cli/connect/cluster_client.h"
 
 #define SPLIT_BRAIN_TEXT_SIZE 400
 

@@ -2,7 +2,7 @@
 #ifndef Q_CLI_ADMIN_STATUS_H
 #define Q_CLI_ADMIN_STATUS_H
 
-#include "cli/cluster_client.h"
+#include "cli/connect/cluster_client.h"
 
 enum cli_exit status_run(const struct cluster_client *client);
 /* How many shards of a keyspace a status document calls unavailable. */

@@ -1,6 +1,6 @@
 #include "cli/admin/upgrade.h"
 
-#include "cli/member_addresses.h"
+#include "cli/connect/member_addresses.h"
 #include "cli/script_numbers.h"
 
 #include <string.h>

@@ -2,7 +2,7 @@
 #ifndef Q_CLI_ADMIN_UPGRADE_H
 #define Q_CLI_ADMIN_UPGRADE_H
 
-#include "cli/cluster_client.h"
+#include "cli/connect/cluster_client.h"
 
 #define UPGRADE_SUMMARY_SIZE 300
 

@@ -1,8 +1,8 @@
 #include "cli/admin/user.h"
 
-#include "cli/credentials.h"
-#include "cli/terminal.h"
-#include "cli/text_file.h"
+#include "cli/connect/credentials.h"
+#include "cli/text/terminal.h"
+#include "cli/text/text_file.h"
 
 #include <string.h>
 #include <unistd.h>

@@ -2,7 +2,7 @@
 #ifndef Q_CLI_ADMIN_USER_H
 #define Q_CLI_ADMIN_USER_H
 
-#include "cli/cluster_client.h"
+#include "cli/connect/cluster_client.h"
 
 enum cli_exit user_list(const struct cluster_client *client);
 /* Each of `texts` has rules with blanks between. The lines of `passwords` replace those that the

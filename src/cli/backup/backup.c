@@ -3,13 +3,13 @@
 #include "base/err.h"
 #include "base/os/clock.h"
 #include "base/os/heap.h"
-#include "cli/backup/backup_folder.h"
-#include "cli/backup/backup_scripts.h"
-#include "cli/backup/backup_target.h"
-#include "cli/backup/backup_users.h"
-#include "cli/locator.h"
-#include "cli/plural.h"
+#include "cli/backup/folder.h"
+#include "cli/backup/scripts.h"
+#include "cli/backup/target.h"
+#include "cli/backup/users.h"
+#include "cli/connect/locator.h"
 #include "cli/script_numbers.h"
+#include "cli/text/plural.h"
 
 #include <poll.h>
 #include <string.h>

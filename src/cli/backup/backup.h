@@ -6,9 +6,9 @@
 #ifndef Q_CLI_BACKUP_BACKUP_H
 #define Q_CLI_BACKUP_BACKUP_H
 
-#include "cli/backup/backup_old.h"
-#include "cli/backup/cut_client.h"
-#include "cli/progress.h"
+#include "cli/backup/previous.h"
+#include "cli/backup/snapshot_client.h"
+#include "cli/text/progress.h"
 
 #include <limits.h>
 
@@ -53,7 +53,7 @@ void backup_report(const struct backup_request *request);
 void backup_print(const struct cluster_client *client, const struct backup_result *result);
 enum cli_exit backup_run(const struct backup_request *request);
 
-/* ---- for backup_cuts.c, backup_shard.c and backup_delta.c ---- */
+/* ---- for snapshots.c, shard.c and delta.c ---- */
 
 struct backup_shard {
     const json_t *keyspace; /* Borrowed from `map`; NULL = group 0. */

@@ -2,9 +2,9 @@
 
 #include "base/err.h"
 #include "base/os/clock.h"
-#include "cli/http_client.h"
-#include "cli/locator.h"
-#include "cli/metrics_page.h"
+#include "cli/connect/http_client.h"
+#include "cli/connect/locator.h"
+#include "cli/connect/metrics_page.h"
 
 #define SECONDS_MAX (INT64_C(1) << 38)
 

@@ -2,8 +2,8 @@
 #ifndef Q_CLI_BACKUP_CLUSTER_TIME_H
 #define Q_CLI_BACKUP_CLUSTER_TIME_H
 
-#include "cli/cluster_client.h"
-#include "cli/cluster_session.h"
+#include "cli/connect/cluster_client.h"
+#include "cli/connect/cluster_session.h"
 
 /* A zeroed one gives this machine's time of day. */
 struct cluster_time {

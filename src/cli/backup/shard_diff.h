@@ -9,8 +9,8 @@
 #ifndef Q_CLI_BACKUP_SHARD_DIFF_H
 #define Q_CLI_BACKUP_SHARD_DIFF_H
 
-#include "cli/backup/cut_client.h"
-#include "cli/backup/delta_file.h"
+#include "cli/backup/format/delta_file.h"
+#include "cli/backup/snapshot_client.h"
 
 /* Ranges in a window, which take 32 bytes each. */
 #define SHARD_DIFF_WINDOW ((size_t)256 * 1024)

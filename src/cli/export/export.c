@@ -1,17 +1,17 @@
 #include "cli/export/export.h"
 
-#include "base/base64.h"
 #include "base/err.h"
 #include "base/os/clock.h"
 #include "base/os/heap.h"
 #include "base/os/scratch.h"
+#include "base/text/base64.h"
 #include "cli/backup/backup.h"
-#include "cli/backup/backup_folder.h"
-#include "cli/backup/backup_target.h"
-#include "cli/export/export_guard.h"
+#include "cli/backup/folder.h"
+#include "cli/backup/target.h"
+#include "cli/export/guard.h"
 #include "cli/follow/lock.h"
-#include "cli/import/import_source.h"
-#include "cli/plural.h"
+#include "cli/import/source.h"
+#include "cli/text/plural.h"
 #include "wire/rdb/file.h"
 
 #include <errno.h>

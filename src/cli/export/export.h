@@ -7,10 +7,10 @@
 #define Q_CLI_EXPORT_EXPORT_H
 
 #include "cli/backup/store/object_store.h"
-#include "cli/cluster_client.h"
+#include "cli/connect/cluster_client.h"
 #include "cli/export/value_encoder.h"
-#include "cli/import/import_redis.h"
-#include "cli/progress.h"
+#include "cli/import/redis/source.h"
+#include "cli/text/progress.h"
 
 struct export_request {
     struct cluster_client client;
@@ -19,7 +19,7 @@ struct export_request {
     const char *keyspace; /* Name or number; NULL = all, each as the database of its number. */
     int64_t database;     /* For `keyspace`; -1 = its number, or 0 if it has none. */
     bool skips_functions;
-    bool is_forced; /* Data is replaced even if export_guard.h objects. */
+    bool is_forced; /* Data is replaced even if guard.h objects. */
 };
 
 /* `path` may be "-". A file appears only when it is complete. */

@@ -6,8 +6,8 @@
 #ifndef Q_CLI_EXPORT_VALUE_ENCODER_H
 #define Q_CLI_EXPORT_VALUE_ENCODER_H
 
-#include "cli/backup/part_reader.h"
-#include "cli/export/export_server.h"
+#include "cli/backup/format/part_reader.h"
+#include "cli/export/server.h"
 #include "cli/export/stream_encoder.h"
 
 /* Where the values go. */

@@ -3,8 +3,8 @@
 #include "base/os/clock.h"
 #include "cli/follow/follower.h"
 #include "cli/follow/lock.h"
-#include "cli/import/import_state.h"
-#include "cli/plural.h"
+#include "cli/import/state.h"
+#include "cli/text/plural.h"
 
 /* A master with less than this share of its copied keys has probably lost its data. */
 #define NEARLY_EMPTY_DIVISOR 10

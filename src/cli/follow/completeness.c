@@ -2,9 +2,9 @@
 
 #include "base/err.h"
 #include "base/os/clock.h"
-#include "cli/follow/link.h"
-#include "cli/import/redis_traits.h"
-#include "cli/plural.h"
+#include "cli/follow/psync_connection.h"
+#include "cli/import/redis/traits.h"
+#include "cli/text/plural.h"
 
 #include <poll.h>
 

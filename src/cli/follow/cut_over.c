@@ -3,20 +3,20 @@
  *
  * The source is first paused for a limited time, so it reopens by itself if this process dies. The
  * pause becomes permanent only when the target has everything. A source that refuses writes
- * instead (closing.h) stays closed until the command is repeated, or `--reopen` undoes it.
+ * instead (write_block.h) stays closed until the command is repeated, or `--reopen` undoes it.
  * The import's lock (lock.h) keeps other commands from reopening the source meanwhile.
  */
 #include "base/err.h"
 #include "base/os/clock.h"
 #include "base/os/heap.h"
-#include "cli/follow/closing.h"
 #include "cli/follow/completeness.h"
 #include "cli/follow/follow.h"
 #include "cli/follow/lanes.h"
 #include "cli/follow/observer.h"
-#include "cli/import/import_state.h"
-#include "cli/import/write_digest.h"
-#include "cli/plural.h"
+#include "cli/follow/write_block.h"
+#include "cli/import/redis/write_digest.h"
+#include "cli/import/state.h"
+#include "cli/text/plural.h"
 
 #include <poll.h>
 
@@ -39,7 +39,7 @@ struct cut_over {
 
 /* ---- closing the source ---- */
 
-/* Turns the outcome of a function of closing.h into a result with target.error. */
+/* Turns the outcome of a function of write_block.h into a result with target.error. */
 static int result_of(struct cut_over *cut_over, bool is_done)
 {
     return is_done ? Q_OK

@@ -4,7 +4,7 @@
 #include "base/os/clock.h"
 #include "base/os/heap.h"
 #include "cli/follow/follower.h"
-#include "cli/terminal.h"
+#include "cli/text/terminal.h"
 
 #include <poll.h>
 #include <stdarg.h>

@@ -7,7 +7,7 @@
 #ifndef Q_CLI_FOLLOW_FOLLOW_H
 #define Q_CLI_FOLLOW_FOLLOW_H
 
-#include "cli/import/import_redis.h"
+#include "cli/import/redis/source.h"
 
 struct follow_request {
     const struct cluster_client *client;

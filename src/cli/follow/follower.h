@@ -12,7 +12,7 @@
 
 #include "cli/follow/follow.h"
 #include "cli/follow/lanes.h"
-#include "cli/follow/link.h"
+#include "cli/follow/psync_connection.h"
 
 /* The stream of one master. */
 struct stream {

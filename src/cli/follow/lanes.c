@@ -3,7 +3,7 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "cli/follow/lanes_private.h"
-#include "cli/import/import_state.h"
+#include "cli/import/state.h"
 #include "core/cluster/slot.h"
 
 /* Keys of one MGET or DEL. */

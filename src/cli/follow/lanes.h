@@ -9,8 +9,8 @@
 #ifndef Q_CLI_FOLLOW_LANES_H
 #define Q_CLI_FOLLOW_LANES_H
 
+#include "cli/connect/retry.h"
 #include "cli/follow/checkpoint.h"
-#include "cli/retry.h"
 #include "core/cluster/import_record.h"
 
 #define LANE_CONNECTIONS 256

@@ -2,8 +2,8 @@
 #ifndef Q_CLI_FOLLOW_LANES_PRIVATE_H
 #define Q_CLI_FOLLOW_LANES_PRIVATE_H
 
+#include "cli/connect/resp_batch.h"
 #include "cli/follow/lanes.h"
-#include "cli/resp_batch.h"
 
 #define LANE_TEXT_SIZE   48
 #define LANE_BATCH_FIRST 256

@@ -7,7 +7,7 @@
 #define Q_CLI_FOLLOW_LOCK_H
 
 #include "cli/follow/checkpoint.h"
-#include "cli/import/import_state.h"
+#include "cli/import/state.h"
 
 #define IMPORT_LOCK_VALUE_SIZE 48
 /* Between two calls of import_lock_try. */

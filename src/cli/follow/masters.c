@@ -1,7 +1,7 @@
 #include "cli/follow/masters.h"
 
 #include "base/err.h"
-#include "cli/resp_batch.h"
+#include "cli/connect/resp_batch.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -3,7 +3,7 @@
 #ifndef Q_CLI_FOLLOW_MASTERS_H
 #define Q_CLI_FOLLOW_MASTERS_H
 
-#include "cli/import/import_redis_private.h"
+#include "cli/import/redis/connection.h"
 #include "wire/replication.h"
 
 #define MASTERS_MAX    256

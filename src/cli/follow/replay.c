@@ -4,8 +4,8 @@
  * expires, so most commands are repeated as they are. The exceptions are here.
  */
 #include "base/err.h"
+#include "cli/connect/resp_batch.h"
 #include "cli/follow/follower.h"
-#include "cli/resp_batch.h"
 #include "db/command.h"
 
 struct replay {

@@ -2,8 +2,8 @@
 #include "base/err.h"
 #include "base/os/clock.h"
 #include "cli/follow/follower.h"
-#include "cli/plural.h"
-#include "cli/rdb/rdb_loader.h"
+#include "cli/rdb/loader.h"
+#include "cli/text/plural.h"
 
 #define MEBIBYTE (1024.0 * 1024.0)
 

@@ -2,8 +2,8 @@
 #ifndef Q_CLI_FOLLOW_TARGET_H
 #define Q_CLI_FOLLOW_TARGET_H
 
-#include "cli/cluster_client.h"
-#include "cli/cluster_session.h"
+#include "cli/connect/cluster_client.h"
+#include "cli/connect/cluster_session.h"
 
 #define TARGET_ERROR_SIZE 1200
 

@@ -3,9 +3,9 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "cli/follow/observer.h"
-#include "cli/import/import_state.h"
-#include "cli/plural.h"
+#include "cli/import/state.h"
 #include "cli/shell/shell.h"
+#include "cli/text/plural.h"
 
 void import_complain(const struct import *import, const char *error)
 {

@@ -6,10 +6,10 @@
 #ifndef Q_CLI_IMPORT_IMPORT_H
 #define Q_CLI_IMPORT_IMPORT_H
 
-#include "cli/cluster_client.h"
-#include "cli/import/import_check.h"
-#include "cli/import/import_source.h"
-#include "cli/import/import_writer.h"
+#include "cli/connect/cluster_client.h"
+#include "cli/import/check.h"
+#include "cli/import/source.h"
+#include "cli/import/writer.h"
 
 struct import_redis_options;
 #define IMPORT_UNNUMBERED UINT16_MAX
@@ -75,18 +75,18 @@ void import_complain(const struct import *import, const char *error);
 
 enum extra_action { EXTRA_COUNT, EXTRA_LIST, EXTRA_DELETE };
 
-/* import_extra.c: finds the keys that only the keyspace has. `imports` are all of
+/* extra_keys.c: finds the keys that only the keyspace has. `imports` are all of
  * the run; the keyspace is that of the first. False after a message. */
 bool import_find_extra(struct import *imports, size_t count, enum extra_action action);
 /* After EXTRA_COUNT: says what will be deleted. False after a message: that is most of the
  * keyspace, as it is when the wrong source is named. */
 bool import_announce_pruning(const struct import *import, bool is_forced);
 
-/* import_recheck.c: beside a following import, compares the keys that were found to differ again,
+/* recheck.c: beside a following import, compares the keys that were found to differ again,
  * until they are equal or at rest. False after a message. */
 bool import_recheck(struct import *imports, size_t count, struct observer *observer);
 
-/* import_report.c: says what the comparison has found. CLI_OK: it has found no
+/* report.c: says what the comparison has found. CLI_OK: it has found no
  * difference, but for keys that were to be skipped. JSON is appended to the array `reports`. */
 enum cli_exit import_report(const struct import *import, json_t *reports);
 

@@ -17,7 +17,7 @@
 
 #include "base/bytes.h"
 #include "cli/load/latencies.h"
-#include "cli/output.h"
+#include "cli/text/output.h"
 
 #define LOAD_KEY_SIZE   16
 #define LOAD_KEYS_MAX   10000000000 /* A key has ten digits. */

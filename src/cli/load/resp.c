@@ -1,9 +1,9 @@
 /* GET and SET for the load generator. All of a request but key and value is printed only once. */
 #include "base/err.h"
 #include "base/os/heap.h"
-#include "cli/credentials.h"
+#include "cli/connect/credentials.h"
+#include "cli/connect/resp_connection.h"
 #include "cli/load/protocol.h"
-#include "cli/resp_connection.h"
 #include "wire/resp_reply.h"
 
 #include <stdio.h>

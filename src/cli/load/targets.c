@@ -1,7 +1,7 @@
 #include "cli/load/targets.h"
 
 #include "base/err.h"
-#include "cli/resp_connection.h"
+#include "cli/connect/resp_connection.h"
 
 /* Its index; TARGETS_MAX when there is no room. */
 static size_t find_or_add(struct targets *targets, const char *address)

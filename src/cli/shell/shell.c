@@ -2,14 +2,14 @@
 
 #include "base/check.h"
 #include "base/err.h"
-#include "base/glob.h"
 #include "base/limits.h"
 #include "base/os/clock.h"
 #include "base/os/heap.h"
-#include "cli/cluster_session.h"
-#include "cli/credentials.h"
-#include "cli/terminal.h"
-#include "cli/text_file.h"
+#include "base/text/glob.h"
+#include "cli/connect/cluster_session.h"
+#include "cli/connect/credentials.h"
+#include "cli/text/terminal.h"
+#include "cli/text/text_file.h"
 
 #include <string.h>
 #include <strings.h>

@@ -6,7 +6,7 @@
 #define Q_CLI_SHELL_SHELL_H
 
 #include "base/os/buf.h"
-#include "cli/output.h"
+#include "cli/text/output.h"
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -2,11 +2,11 @@
 
 #include "base/os/clock.h"
 #include "base/os/heap.h"
-#include "cli/endpoints.h"
-#include "cli/member_addresses.h"
-#include "cli/top/top_fetch.h"
-#include "cli/top/top_picture.h"
-#include "cli/top/top_terminal.h"
+#include "cli/connect/endpoints.h"
+#include "cli/connect/member_addresses.h"
+#include "cli/top/fetch.h"
+#include "cli/top/picture.h"
+#include "cli/top/terminal.h"
 
 #include <poll.h>
 #include <stdlib.h>

@@ -5,8 +5,8 @@
 #ifndef Q_CLI_TOP_TOP_H
 #define Q_CLI_TOP_TOP_H
 
-#include "cli/cluster_client.h"
-#include "cli/top/top_report.h"
+#include "cli/connect/cluster_client.h"
+#include "cli/top/report.h"
 
 struct top_request {
     struct cluster_client client;

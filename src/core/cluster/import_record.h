@@ -22,7 +22,7 @@ struct import_record {
     uint16_t database;     /* The source's database that filled the keyspace. */
     uint8_t state;         /* An enum import_state. */
     bool is_all;           /* The import covered every database of the source. */
-    uint32_t write_digest; /* Of the source at the cut-over: cli/import/write_digest.h. */
+    uint32_t write_digest; /* Of the source at the cut-over: cli/import/redis/write_digest.h. */
 };
 
 /* The state's name in Q.IMPORT and in JSON. */

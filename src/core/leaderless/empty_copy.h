@@ -1,4 +1,4 @@
-/* The rule by which a replica accepts an empty copy (node/leaderless/expired_values.h).
+/* The rule by which a replica accepts an empty copy (node/leaderless/storage/expired_values.h).
  *
  * An empty copy stands for an expired string, whose dot is its stamp. Its own dot is much later, so
  * it can arrive after the tombstone of a deletion of that string was purged. If it were stored,

@@ -3,8 +3,8 @@
  *
  * Every replica accepts writes, so there is no common log whose index could say what a peer lacks.
  * Sending each write once would not survive a lost message or a restart. Instead, each origin's
- * writes form a stream in timestamp order (stream.h), and the version vector V says how far the
- * replica is in each. version.h decides what a write does to its key, and replica_life.h how
+ * writes form a stream in timestamp order (origin_stream.h), and the version vector V says how far
+ * the replica is in each. version.h decides what a write does to its key, and replica_life.h how
  * replicas join and leave.
  *
  * An operation is applied only when it is durable here (decision 0005). So V, `applied`, covers
@@ -27,9 +27,9 @@
 #ifndef Q_CORE_LEADERLESS_LEADERLESS_H
 #define Q_CORE_LEADERLESS_LEADERLESS_H
 
+#include "core/leaderless/clock/origin_clock.h"
 #include "core/leaderless/holders.h"
-#include "core/leaderless/origin_clock.h"
-#include "core/leaderless/stream.h"
+#include "core/leaderless/origin_stream.h"
 
 /* Without progress for so long, what a peer lacks is sent again: some round trips with a slow sync.
  */

@@ -7,8 +7,8 @@
 #ifndef Q_CORE_LEADERLESS_MESSAGE_H
 #define Q_CORE_LEADERLESS_MESSAGE_H
 
+#include "core/leaderless/origin_stream.h"
 #include "core/leaderless/record.h"
-#include "core/leaderless/stream.h"
 
 enum leaderless_message_kind {
     /* Operations of an origin, or a beat. `asks`: the sender is the origin, and wants APPLIED. */

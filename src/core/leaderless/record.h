@@ -8,13 +8,13 @@
  *   bit 1  `expires` follows
  *   bit 2  the writer's token follows (token.h); dropped once it and the version are stable
  *   bit 3  only the head, which identifies the version: key and value are left out
- *   bit 4  the value is a CRDT (cells.h), whose head keeps `seen`; a write carries a delta
+ *   bit 4  the value is a CRDT (crdt.h), whose head keeps `seen`; a write carries a delta
  *   bit 5  a copy's stamp follows (version.h): origin 4, hlc 8, had a value 1. Cluster version 5
  */
 #ifndef Q_CORE_LEADERLESS_RECORD_H
 #define Q_CORE_LEADERLESS_RECORD_H
 
-#include "core/leaderless/cells.h"
+#include "core/leaderless/crdt/crdt.h"
 #include "core/leaderless/token.h"
 
 struct leaderless_record {

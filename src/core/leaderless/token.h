@@ -14,7 +14,7 @@
  * Exact bounded tokens are impossible (Attiya, Ellen and Morrison 2015), so this one errs, always
  * to the same side: it may ask for more than was seen and never for less. When `exact` is full the
  * smallest entry moves to `others`, and from there into the floor. Each reply raises the floor to
- * the stable time (stable.h), and what is below it is dropped: healthy clusters need 1 to 3
+ * the stable time (stable_time.h), and what is below it is dropped: healthy clusters need 1 to 3
  * entries.
  *
  * A raft group is one writer to its own shard: (its group, ORIGIN_RAFT) among the exact, and all of

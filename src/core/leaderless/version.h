@@ -2,7 +2,7 @@
  *
  * The later dot wins, so replicas that apply the same writes in any order agree. A deletion cannot
  * simply remove the key, because a replica that missed it would bring the value back. It leaves a
- * tombstone, which is purged once it is stable (stable.h).
+ * tombstone, which is purged once it is stable (stable_time.h).
  *
  * After that, the vector prevents a resurrection: if V covers a dot that the replica does not
  * store, that version was replaced or deleted. Every incoming version is tested against V, however

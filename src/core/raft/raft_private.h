@@ -141,7 +141,7 @@ node_id raft_best_successor(const struct raft *raft, bool can_replicate);
 void raft_transfer_tick(struct raft *raft);
 void raft_on_timeout_now(struct raft *raft, const struct raft_message *message);
 
-/* ---- quiet.c ---- */
+/* ---- quiescence.c ---- */
 
 /* Leader, when heartbeats are due: true when these are the last. */
 bool raft_go_quiet(struct raft *raft);

@@ -2,9 +2,9 @@
 
 #include "base/err.h"
 #include "db/cross_shard/messages.h"
-#include "db/effects.h"
-#include "db/flush.h"
+#include "db/script/effects.h"
 #include "db/transaction.h"
+#include "db/types/key/flush.h"
 
 static bool transaction_flushes(const struct request *exec)
 {

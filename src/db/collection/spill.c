@@ -7,7 +7,7 @@
 #include "base/err.h"
 #include "base/mark.h"
 #include "db/collection/private.h"
-#include "db/machine/long_entry.h"
+#include "db/machine/memory/long_entry.h"
 
 /* Pages are spilled from this size on, or from this part of the limit. */
 #define SPILL_BYTES ((uint64_t)8 * 1024 * 1024)

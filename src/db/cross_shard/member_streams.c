@@ -8,7 +8,7 @@
 #include "db/cross_shard/workspace_group.h"
 #include "db/cross_shard/workspace_private.h"
 #include "db/machine/notify.h"
-#include "db/types/stream.h"
+#include "db/types/stream/stream.h"
 
 /* Of one key. */
 struct new_entries {

@@ -108,7 +108,7 @@ struct write_set {
     struct bytes changes;  /* For key_change_read. */
     struct bytes ids;      /* Each: slot u16, the id and its row, both with a size u32. */
     struct bytes events;   /* db/machine/notify.h. */
-    struct bytes messages; /* With WRITES_PUBLISH, in the home: db/logged_messages.h. */
+    struct bytes messages; /* With WRITES_PUBLISH, in the home: db/pubsub/logged_messages.h. */
 };
 
 /* A write set for another shard, as the home stores it. */

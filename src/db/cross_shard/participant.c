@@ -4,7 +4,7 @@
 #include "base/err.h"
 #include "base/mark.h"
 #include "db/types/convert.h"
-#include "db/types/fields.h"
+#include "db/types/fields/fields.h"
 
 /* Expired fields that one LOCK removes from a hash. */
 #define PURGE_FIELDS_MAX 4096
@@ -230,7 +230,8 @@ int cross_shard_decide(struct machine *machine, const struct request *request, s
         return answer(reply, ANSWER_MALFORMED);
     }
     struct lock_owner *owner = lock_owner_find(machine, outcome.id);
-    /* Messages are announced with a stamp by which they are in this log (db/logged_messages.h). */
+    /* Messages are announced with a stamp by which they are in this log
+     * (db/pubsub/logged_messages.h). */
     const size_t stamp_size = (outcome.writes.flags & WRITES_PUBLISH) != 0 ? sizeof(hlc_time) : 0;
     if (owner != NULL && owner->state == LOCK_COMMITTED) {
         return answer_with(reply, ANSWER_OK, machine->meta.shard_time - 1, stamp_size);

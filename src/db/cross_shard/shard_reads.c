@@ -7,7 +7,7 @@
 #include "db/collection/rows.h"
 #include "db/cross_shard/participant.h"
 #include "db/machine/contention.h"
-#include "db/types/chunks.h"
+#include "db/types/string/chunks.h"
 
 /* Of the first and last pages of a collection, which come with its key unasked. */
 #define EDGE_BYTES_MAX ((size_t)12 * 1024)

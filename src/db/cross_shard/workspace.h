@@ -24,7 +24,7 @@ struct workspace_shard {
     struct buf writes;             /* After a complete run: its write set. */
     struct workspace_key *wanting; /* The keys whose pages the last run has missed, as a list. */
 
-    /* For the coordinator (node/router/cross_shard/queue.c). */
+    /* For the coordinator (node/router/cross_shard/lock_wait.c). */
     struct {
         struct open_await *await; /* NULL = none is unanswered. */
         uint64_t asked_ms;        /* When the last ACQUIRE or AWAIT was sent. */
@@ -95,7 +95,7 @@ struct workspace {
     bool adds_data;
     bool has_script;
 
-    /* For the node (node/router/long_scripts/long_scripts.h). */
+    /* For the node (node/router/scripts/long_scripts.h). */
     struct long_script *long_script; /* The run that is under way, or NULL. */
     bool is_long;                    /* The last run was interrupted. */
     bool is_killed;

@@ -5,8 +5,8 @@
 #include "db/command.h"
 #include "db/cross_shard/workspace_group.h"
 #include "db/cross_shard/workspace_private.h"
-#include "db/logged_messages.h"
 #include "db/machine/notify.h"
+#include "db/pubsub/logged_messages.h"
 #include "db/transaction.h"
 
 /* For counts of which the workspace knows nothing: they never reach 0. */

@@ -9,8 +9,8 @@
 #include "db/collection/rows.h"
 #include "db/cross_shard/workspace_group.h"
 #include "db/cross_shard/workspace_private.h"
-#include "db/logged_messages.h"
 #include "db/machine/notify.h"
+#include "db/pubsub/logged_messages.h"
 
 #include <stdlib.h>
 

@@ -14,7 +14,7 @@ struct machine_caches {
     struct page_cache *pages;    /* Owned: db/collection/page_cache.c. */
     size_t pages_size_max;       /* Bytes of the cached pages. */
     uint64_t last_epoch;         /* That an overlay was given for the marks of those pages. */
-    struct cached_count *counts; /* Owned: db/types/hyperloglogs.c. */
+    struct cached_count *counts; /* Owned: db/types/hyperloglog/hyperloglogs.c. */
 };
 
 /* `memory_limit` is the node's limit for a command; 0 = none. The caller owns the result. */

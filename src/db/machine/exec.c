@@ -14,7 +14,7 @@
 #include "db/machine/transaction_work.h"
 #include "db/machine/trial.h"
 #include "db/transaction.h"
-#include "db/types/stream_watch.h"
+#include "db/types/stream/watch.h"
 #include "db/types/work.h"
 
 /* The first watched key that has changed: its place, exec->a when none has, and its version. */

@@ -14,10 +14,10 @@
 #include "base/inline.h"
 #include "base/mark.h"
 #include "db/cross_shard/locks.h"
-#include "db/machine/copy_format.h"
 #include "db/machine/machine_private.h"
-#include "db/machine/staging.h"
-#include "db/types/fields.h"
+#include "db/machine/migration/copy_format.h"
+#include "db/machine/migration/staging.h"
+#include "db/types/fields/fields.h"
 
 /* How long the removal of fields waits while their hash moves to another shard. */
 #define POSTPONE_MS 250

@@ -30,8 +30,9 @@ struct layout {
     uint64_t lock_rows;
     uint64_t aborted_to;   /* No attempt with a number up to this one can begin here. */
     uint64_t forgotten_to; /* Up to this number, one may have committed though it has no row. */
-    uint64_t memory_limit; /* Of one entry (db/machine/meter.h); 0 = none. Cluster version 4. */
-    bool is_converting;    /* A key at that place is partly converted. */
+    uint64_t
+        memory_limit;   /* Of one entry (db/machine/memory/meter.h); 0 = none. Cluster version 4. */
+    bool is_converting; /* A key at that place is partly converted. */
     bool is_on;
 };
 

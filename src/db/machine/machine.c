@@ -7,12 +7,12 @@
 #include "base/os/pages.h"
 #include "db/collection/rows.h"
 #include "db/cross_shard/locks.h"
-#include "db/logged_messages.h"
 #include "db/machine/caches.h"
-#include "db/machine/long_entry.h"
 #include "db/machine/machine_private.h"
+#include "db/machine/memory/long_entry.h"
+#include "db/machine/migration/slot_copy.h"
 #include "db/machine/notify.h"
-#include "db/machine/slot_copy.h"
+#include "db/pubsub/logged_messages.h"
 
 /* An SPOP behind more operations has its batch written first. */
 #define POP_OPERATIONS_MAX 500

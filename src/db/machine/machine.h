@@ -18,16 +18,16 @@
 #include "core/cluster/map.h"
 #include "core/leaderless/token.h"
 #include "core/raft/configuration.h"
-#include "db/machine/handover.h"
-#include "db/machine/heaviest.h"
-#include "db/machine/id_store.h"
 #include "db/machine/keys.h"
+#include "db/machine/layers/overlay.h"
 #include "db/machine/layout.h"
+#include "db/machine/memory/meter.h"
 #include "db/machine/message_stamp.h"
-#include "db/machine/meter.h"
-#include "db/machine/overlay.h"
+#include "db/machine/migration/slot_ownership.h"
+#include "db/machine/request_ids/id_store.h"
 #include "db/machine/shard_meta.h"
 #include "db/machine/shard_time.h"
+#include "db/machine/slowest_command.h"
 #include "db/reply.h"
 #include "db/request.h"
 
@@ -103,7 +103,7 @@ struct oldest_ids {
 struct machine {
     struct engine *engine;               /* Borrowed. */
     struct notifications *notifications; /* Borrowed (notify.h); NULL = none are collected. */
-    struct computed *computed;           /* Borrowed (db/computed.h); may be NULL. */
+    struct computed *computed;           /* Borrowed (db/script/computed.h); may be NULL. */
     group_id group;
     bool is_speculative;  /* Another machine will apply the same entries. */
     bool defers_own_rows; /* Commits omit the rows of `meta`, `past` and `time`. */

@@ -163,8 +163,8 @@ int handover_load(struct machine *machine);
 /* Whether the shard has all of the key, and is not copying it to another one. */
 bool handover_may_change(const struct machine *machine, struct bytes key);
 
-/* What values rest on elsewhere (past.c). Reads it: Q_OK, also when there is nothing; Q_ECORRUPT or
- * the engine's error. */
+/* What values rest on elsewhere (dependencies.c). Reads it: Q_OK, also when there is nothing;
+ * Q_ECORRUPT or the engine's error. */
 int past_load(struct machine *machine);
 /* The token of a writer, encoded, joins it. */
 void past_keep(struct machine *machine, struct bytes encoded);
@@ -213,7 +213,7 @@ void ids_remember(struct machine *machine,
                   const struct id_key *key,
                   const struct id_row *row,
                   bool may_pack);
-/* The same for requests on several keys that may be parted (ids_many.c). */
+/* The same for requests on several keys that may be parted (ids_multi_key.c). */
 bool ids_are_many(const struct request *request);
 int ids_apply_many(struct machine *machine, const struct request *request, struct buf *reply);
 /* What is remembered, and answered, then. */

@@ -1,4 +1,4 @@
-/* The stamp of a shard's last entry that has a message record (db/logged_messages.h).
+/* The stamp of a shard's last entry that has a message record (db/pubsub/logged_messages.h).
  *
  * Records are kept only in memory. The stamp is part of the shard's state, so after a restart or a
  * snapshot it shows which readers have missed none (docs/decisions/0144-message-stamp.md). It is

@@ -3,7 +3,7 @@
  * They are derived from what each command wrote. A key whose row was written gets the command's
  * name, `new` before it if the key was created, and `del` after it if the key was removed. A
  * command whose events differ from that names them itself. Events are not part of the replicated
- * state: the node collects them for its subscribers (node/raft/changes.h).
+ * state: the node collects them for its subscribers (node/groups/changes.h).
  */
 #ifndef Q_DB_MACHINE_NOTIFY_H
 #define Q_DB_MACHINE_NOTIFY_H

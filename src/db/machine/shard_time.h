@@ -14,7 +14,7 @@
 #define Q_DB_MACHINE_SHARD_TIME_H
 
 #include "base/ids.h"
-#include "db/machine/id_ranges.h"
+#include "db/machine/request_ids/id_ranges.h"
 
 /* The row "clock" beside META: u64 each in this order, then the ranges. A shard has none, and this
  * is all zero, until its first OP_CLOCK. */

@@ -1,4 +1,4 @@
-/* The measure by which the commands of a transaction are compared (heaviest.h). */
+/* The measure by which the commands of a transaction are compared (slowest_command.h). */
 #ifndef Q_DB_MACHINE_TRANSACTION_WORK_H
 #define Q_DB_MACHINE_TRANSACTION_WORK_H
 

@@ -7,7 +7,7 @@
  *
  * A deletion is a row of type 'T'; it says of itself that it expired in 1970, so that whoever walks
  * over keys (SCAN, DBSIZE) needs to know nothing of deletions. A value that merges with others
- * (core/leaderless/cells.h) is one of type 'M' when it is a set, 'D' when a hash, else 'C', and
+ * (core/leaderless/crdt/crdt.h) is one of type 'M' when it is a set, 'D' when a hash, else 'C', and
  * says the same when nothing is left of it; how many there are is META's count of lists, which
  * copies have not. Rows that can be forgotten one day have one in EXPIRY, at the time from which on
  * that may be.

@@ -4,7 +4,7 @@
 #define Q_DB_SCRIPT_CACHE_H
 
 #include "base/list.h"
-#include "db/script/arena.h"
+#include "db/script/lua/arena.h"
 #include "db/script/source.h"
 
 #define SCRIPT_CACHE_BUCKETS 256

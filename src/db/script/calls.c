@@ -2,13 +2,13 @@
 
 #include "base/err.h"
 #include "core/cluster/slot.h"
-#include "db/access_rules.h"
 #include "db/cross_shard/workspace.h"
+#include "db/keys/access_rules.h"
 #include "db/machine/machine_private.h"
 #include "db/machine/prefetch.h"
-#include "db/notification_channel.h"
 #include "db/parse.h"
-#include "db/publication.h"
+#include "db/pubsub/notification_channel.h"
+#include "db/pubsub/publication.h"
 #include "db/redis_version.h"
 #include "db/transaction.h"
 

@@ -35,7 +35,7 @@ struct calls {
     struct buf reply;              /* Of the last command. */
     struct buf publications;       /* Of the running script. */
     size_t publication_count;
-    struct buf trace;    /* Its calls, for MONITOR (db/publication.h). */
+    struct buf trace;    /* Its calls, for MONITOR (db/pubsub/publication.h). */
     size_t traced_bytes; /* Of all scripts of the request. */
     bool has_slot;       /* Of the last key. */
     uint16_t slot;
@@ -57,7 +57,7 @@ bool calls_operate_on_trial(struct calls *calls, const struct parse *parse);
 void calls_limit_trial(struct calls *calls);
 void reply_samples_free(struct reply_samples *samples);
 
-/* call_memory.c: the memory of a whole request (db/machine/meter.h). Its limit; 0 = none. */
+/* call_memory.c: the memory of a whole request (db/machine/memory/meter.h). Its limit; 0 = none. */
 uint64_t calls_memory_max(const struct calls *calls);
 /* What it holds between two commands. */
 uint64_t calls_memory_held(const struct calls *calls);

@@ -3,7 +3,6 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "db/collection/rows.h"
-#include "db/computed.h"
 #include "db/machine/contention.h"
 #include "db/machine/machine_private.h"
 #include "db/machine/notify.h"
@@ -11,11 +10,12 @@
 #include "db/machine/transaction_work.h"
 #include "db/machine/trial.h"
 #include "db/parse.h"
-#include "db/publication.h"
+#include "db/pubsub/publication.h"
 #include "db/script/calls.h"
+#include "db/script/computed.h"
 #include "db/transaction.h"
 #include "db/types/encodings.h"
-#include "db/types/stream_watch.h"
+#include "db/types/stream/watch.h"
 #include "db/types/work.h"
 
 static bool is_script(size_t op)
@@ -95,7 +95,7 @@ static bool read_key_count(struct bytes text, size_t left, size_t *out_count, st
     return true;
 }
 
-/* The front adds what only it knows: front/resp/resp_scripts.h. */
+/* The front adds what only it knows: front/resp/scripts/scripts.h. */
 bool parse_eval(struct parse *parse)
 {
     size_t count = 0;

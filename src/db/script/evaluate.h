@@ -1,14 +1,14 @@
 /* Runs the scripts of a request against a state machine, without changing it.
  *
  * A write request (OP_SCRIPT, or OP_EXEC) yields the OP_EFFECTS entry that stands for it in the log
- * (db/effects.h). A read request (OP_SCRIPT_RO) yields its reply.
+ * (db/script/effects.h). A read request (OP_SCRIPT_RO) yields its reply.
  */
 #ifndef Q_DB_SCRIPT_EVALUATE_H
 #define Q_DB_SCRIPT_EVALUATE_H
 
-#include "db/effects.h"
 #include "db/machine/machine.h"
-#include "db/script/sandbox.h"
+#include "db/script/effects.h"
+#include "db/script/lua/sandbox.h"
 
 /* The arguments of OP_SCRIPT and OP_SCRIPT_RO. Keys and other arguments follow; b = a random seed.
  */
@@ -43,7 +43,7 @@ struct evaluation_host {
     bool (*has_watch_failed)(void *context, const struct request *exec);
     /* For SCRIPT_BY_HASH. The text is borrowed until the evaluation ends. False: it is unknown. */
     bool (*find_text)(void *context, const struct script_sha *sha, struct bytes *out_text);
-    /* Appends the reply to a question of db/publication.h, if it knows one. May be NULL. */
+    /* Appends the reply to a question of db/pubsub/publication.h, if it knows one. May be NULL. */
     void (*ask_audience)(void *context, struct bytes question, struct buf *reply);
     void (*log)(void *context, int level, struct bytes text);
     void *context;

@@ -1,8 +1,8 @@
 /* The caller's ACL inside a script. The node that the client talks to sends it with the script, so
  * it does not depend on how new the leader's copy of the cluster map is. */
 #include "base/check.h"
-#include "db/access_rules.h"
-#include "db/notification_channel.h"
+#include "db/keys/access_rules.h"
+#include "db/pubsub/notification_channel.h"
 #include "db/script/calls.h"
 
 #include <stdio.h>

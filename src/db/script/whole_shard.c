@@ -2,11 +2,11 @@
  * requests; here the machine has the whole keyspace, which is walked at once. */
 #include "base/err.h"
 #include "base/min_max.h"
-#include "db/key_cursor.h"
-#include "db/machine/layered.h"
+#include "db/keys/key_cursor.h"
+#include "db/keys/slot_set.h"
+#include "db/machine/layers/layered_engine.h"
 #include "db/machine/machine_private.h"
 #include "db/script/calls.h"
-#include "db/slot_set.h"
 
 #define KEY_STEPS 40
 /* More keys than this would outlast the default time limit. */

@@ -1,7 +1,7 @@
 #include "db/types/dump.h"
 
-#include "db/types/chunks.h"
-#include "db/types/field_expiry.h"
+#include "db/types/hash/field_expiry.h"
+#include "db/types/string/chunks.h"
 
 struct dump dump_begin(struct collection *collection, const struct type *type, uint64_t alive_ms)
 {

@@ -1,5 +1,5 @@
-/* The values that a collection gives to its backup record (base/record.h). Errors are sticky, as in
- * collection.h. */
+/* The values that a collection gives to its backup record (base/backup/record.h). Errors are
+ * sticky, as in collection.h. */
 #ifndef Q_DB_TYPES_DUMP_H
 #define Q_DB_TYPES_DUMP_H
 

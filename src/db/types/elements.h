@@ -1,7 +1,7 @@
 /* The rows of a collection in the layout of 0.1.0: elements of a list, fields of a hash,
  * members of a set. Each has a number, in the order of which they can be walked through.
  *
- * All functions see what the batch being applied has done so far (machine/overlay.h).
+ * All functions see what the batch being applied has done so far (machine/layers/overlay.h).
  */
 #ifndef Q_DB_TYPES_ELEMENTS_H
 #define Q_DB_TYPES_ELEMENTS_H

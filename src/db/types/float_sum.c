@@ -1,7 +1,7 @@
 #include "db/types/float_sum.h"
 
-#include "base/decimal.h"
-#include "db/double.h"
+#include "base/text/decimal.h"
+#include "db/text/double.h"
 #include "db/types/encodings.h"
 
 #include <math.h>

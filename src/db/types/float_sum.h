@@ -2,7 +2,7 @@
 #ifndef Q_DB_TYPES_FLOAT_SUM_H
 #define Q_DB_TYPES_FLOAT_SUM_H
 
-#include "base/wide_decimal.h"
+#include "base/text/wide_decimal.h"
 #include "db/machine/machine.h"
 
 #define FLOAT_SUM_TEXT_MAX WIDE_DECIMAL_TEXT_MAX

@@ -3,7 +3,7 @@
 #define Q_DB_TYPES_PICK_H
 
 #include "base/prng.h"
-#include "db/types/fields.h"
+#include "db/types/fields/fields.h"
 
 /* Picks that may repeat, by one command; and of a key that is still in the layout of 0.1.0. */
 #define PICKS_MAX      1000000

@@ -1,6 +1,6 @@
 #include "db/types/type.h"
 
-#include "base/glob.h"
+#include "base/text/glob.h"
 
 const struct type *const types[] = {&type_string, &type_list,   &type_hash, &type_set,
                                     &type_zset,   &type_stream, NULL};

@@ -7,7 +7,7 @@
 #ifndef Q_DB_TYPES_TYPE_H
 #define Q_DB_TYPES_TYPE_H
 
-#include "base/record.h"
+#include "base/backup/record.h"
 
 struct buf;
 struct collection;

@@ -1,6 +1,6 @@
 #include "front/acl/absent_commands.h"
 
-#include "base/glob.h"
+#include "base/text/glob.h"
 #include "front/acl/rules.h"
 
 /* Glob patterns. The name of a module's command has a dot. */

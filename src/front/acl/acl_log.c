@@ -2,9 +2,9 @@
 
 #include "base/os/heap.h"
 #include "front/acl/directory.h"
-#include "front/metrics.h"
-#include "front/resp/resp_handlers.h"
-#include "front/resp/resp_session.h"
+#include "front/resp/handlers.h"
+#include "front/resp/session.h"
+#include "front/stats/metrics.h"
 
 #include <stdio.h>
 

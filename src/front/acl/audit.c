@@ -3,8 +3,8 @@
 #include "base/inline.h"
 #include "base/os/log.h"
 #include "front/acl/directory.h"
-#include "front/http/http_session.h"
-#include "front/resp/resp_session.h"
+#include "front/http/session.h"
+#include "front/resp/session.h"
 #include "front/subcommand.h"
 
 #define LINE_MS   (1000 / AUDIT_PER_SECOND)

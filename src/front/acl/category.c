@@ -1,7 +1,7 @@
 #include "front/acl/category.h"
 
 #include "base/check.h"
-#include "base/glob.h"
+#include "base/text/glob.h"
 
 /* Those of Redis 7, also where no command of ours is in one: `-@scripting` is a fine rule. */
 static const char *const categories[] = {

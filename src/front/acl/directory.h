@@ -16,7 +16,7 @@
 
 #include "front/acl/acl_log.h"
 #include "front/acl/script_rights.h"
-#include "front/session_private.h"
+#include "front/session/session_private.h"
 
 #define KNOWN_PASSWORDS_MAX ((size_t)CLUSTER_USERS_MAX * USER_PASSWORDS_MAX)
 

@@ -1,11 +1,11 @@
 #include "front/acl/http_access.h"
 
-#include "base/base64.h"
 #include "base/err.h"
+#include "base/text/base64.h"
 #include "front/acl/directory.h"
 #include "front/acl/selectors.h"
-#include "front/http/http_answer.h"
-#include "front/http/keys/http_options.h"
+#include "front/http/answer.h"
+#include "front/http/keys/options.h"
 
 static const char scheme[] = "BASIC ";
 

@@ -6,7 +6,7 @@
 #ifndef Q_FRONT_ACL_HTTP_ACCESS_H
 #define Q_FRONT_ACL_HTTP_ACCESS_H
 
-#include "front/http/http_routes.h"
+#include "front/http/routes.h"
 
 /* First, for every request. False also when it has to wait (login.is_waiting): then the session
  * holds the request and serves it again. */

@@ -1,13 +1,13 @@
 #include "front/acl/http_users.h"
 
-#include "base/base64.h"
 #include "base/check.h"
 #include "base/err.h"
 #include "base/os/heap.h"
+#include "base/text/base64.h"
 #include "front/acl/rules.h"
 #include "front/acl/user_change.h"
-#include "front/http/admin/http_cluster.h"
-#include "front/http/http_answer.h"
+#include "front/http/admin/cluster.h"
+#include "front/http/answer.h"
 #include "front/http/json_text.h"
 
 /* No encoded user is larger than its struct and the sizes of its three texts. */

@@ -2,7 +2,7 @@
 #ifndef Q_FRONT_ACL_HTTP_USERS_H
 #define Q_FRONT_ACL_HTTP_USERS_H
 
-#include "front/http/http_routes.h"
+#include "front/http/routes.h"
 
 #include <jansson.h>
 

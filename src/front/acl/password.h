@@ -1,5 +1,5 @@
 /* Hashes of passwords, as the front asks for them. It has neither threads nor random numbers: the
- * server lends it these (server/password_worker), and tests something cheaper. */
+ * server lends it these (server/threads/password_worker), and tests something cheaper. */
 #ifndef Q_FRONT_ACL_PASSWORD_H
 #define Q_FRONT_ACL_PASSWORD_H
 

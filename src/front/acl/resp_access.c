@@ -4,11 +4,11 @@
 #include "base/inline.h"
 #include "front/acl/directory.h"
 #include "front/acl/resp_permission.h"
+#include "front/resp/dispatch.h"
+#include "front/resp/handlers.h"
+#include "front/resp/observe.h"
+#include "front/resp/options.h"
 #include "front/resp/reply_queue.h"
-#include "front/resp/resp_dispatch.h"
-#include "front/resp/resp_handlers.h"
-#include "front/resp/resp_observe.h"
-#include "front/resp/resp_options.h"
 #include "front/tracking/tracking.h"
 
 /* ---- logging in ---- */

@@ -7,7 +7,7 @@
 #ifndef Q_FRONT_ACL_RESP_ACCESS_H
 #define Q_FRONT_ACL_RESP_ACCESS_H
 
-#include "front/resp/resp_session.h"
+#include "front/resp/session.h"
 
 enum access_verdict {
     ACCESS_GRANTED,

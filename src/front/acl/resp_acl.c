@@ -5,9 +5,9 @@
 #include "front/acl/rules.h"
 #include "front/acl/selectors.h"
 #include "front/acl/user_change.h"
-#include "front/resp/resp_handlers.h"
-#include "front/resp/resp_options.h"
-#include "front/resp/resp_session.h"
+#include "front/resp/handlers.h"
+#include "front/resp/options.h"
+#include "front/resp/session.h"
 
 /* NULL after printing an error. */
 static const struct directory *directory_of(const struct call *call)

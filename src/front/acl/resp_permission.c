@@ -1,12 +1,12 @@
 #include "front/acl/resp_permission.h"
 
 #include "base/inline.h"
-#include "db/access_rules.h"
-#include "db/notification_channel.h"
+#include "db/keys/access_rules.h"
+#include "db/pubsub/notification_channel.h"
 #include "front/acl/directory.h"
-#include "front/resp/resp_handlers.h"
-#include "front/resp/resp_sentinel.h"
-#include "front/resp/resp_transfer.h"
+#include "front/resp/cluster/sentinel.h"
+#include "front/resp/commands/transfer.h"
+#include "front/resp/handlers.h"
 #include "front/subcommand.h"
 
 /* ---- commands ---- */

@@ -3,7 +3,7 @@
 #define Q_FRONT_ACL_RESP_PERMISSION_H
 
 #include "front/acl/user.h"
-#include "front/resp/resp_session.h"
+#include "front/resp/session.h"
 
 /* Of a user's selectors, the one with the last of these is reported: it came closest. */
 enum denial_reason {

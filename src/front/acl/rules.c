@@ -2,8 +2,8 @@
 
 #include "base/check.h"
 #include "base/err.h"
-#include "base/glob.h"
-#include "db/access_rules.h"
+#include "base/text/glob.h"
+#include "db/keys/access_rules.h"
 #include "front/acl/absent_commands.h"
 #include "front/acl/category.h"
 #include "front/acl/selectors.h"

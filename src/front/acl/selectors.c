@@ -1,6 +1,6 @@
 #include "front/acl/selectors.h"
 
-#include "db/access_rules.h"
+#include "db/keys/access_rules.h"
 #include "front/acl/rules.h"
 
 size_t selectors_count(const struct cluster_user *record)

@@ -6,7 +6,7 @@
 #ifndef Q_FRONT_ACL_SELECTORS_H
 #define Q_FRONT_ACL_SELECTORS_H
 
-#include "db/key_access.h"
+#include "db/keys/key_access.h"
 #include "front/acl/user.h"
 
 /* Of one user. A compiled selector takes as much memory as a user. */

@@ -1,8 +1,8 @@
 #include "front/acl/user.h"
 
-#include "db/access_rules.h"
+#include "db/keys/access_rules.h"
 #include "front/acl/rules.h"
-#include "front/resp/resp_select.h"
+#include "front/resp/commands/select.h"
 
 #include <stdio.h>
 

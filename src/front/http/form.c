@@ -1,6 +1,6 @@
 #include "front/http/form.h"
 
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 
 #define REPLACEMENT "\xef\xbf\xbd" /* U+FFFD. */
 #define NOT_FOUND   SIZE_MAX

@@ -1,8 +1,8 @@
 #include "front/http/json_scan.h"
 
 #include "base/check.h"
-#include "base/text.h"
-#include "base/utf8.h"
+#include "base/text/text.h"
+#include "base/text/utf8.h"
 
 #include <stdio.h>
 

@@ -1,7 +1,7 @@
 #include "front/http/json_text.h"
 
-#include "base/base64.h"
-#include "base/utf8.h"
+#include "base/text/base64.h"
+#include "base/text/utf8.h"
 
 #include <stdio.h>
 

@@ -1,6 +1,6 @@
 #include "front/http/long_poll.h"
 
-#include "front/session_private.h"
+#include "front/session/session_private.h"
 
 void long_poll_go(struct session *session, struct feed *feed)
 {

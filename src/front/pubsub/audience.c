@@ -1,10 +1,10 @@
 #include "front/pubsub/audience.h"
 
-#include "base/glob.h"
 #include "base/hash.h"
 #include "base/os/heap.h"
+#include "base/text/glob.h"
 #include "db/reply.h"
-#include "front/resp/resp_session.h"
+#include "front/resp/session.h"
 #include "node/links/broadcast.h"
 #include "node/links/peers.h"
 

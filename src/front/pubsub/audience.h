@@ -3,7 +3,7 @@
  *
  *   message                                               answer
  *   'A', node u32, sequence u64, topics                   1 u8 if it asks for all topics again
- *   a question of db/publication.h, never broadcast       the command's reply (db/reply.h)
+ *   a question of db/pubsub/publication.h, never broadcast       the command's reply (db/reply.h)
  *
  * A topic is kind u8, subscribers u32, name (u32 size, bytes). Sequence 0 replaces all of the
  * node's.

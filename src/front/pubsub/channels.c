@@ -1,15 +1,15 @@
 #include "front/pubsub/channels.h"
 
 #include "base/check.h"
-#include "base/glob.h"
 #include "base/hash.h"
 #include "base/os/hash_table.h"
 #include "base/os/heap.h"
-#include "db/publication.h"
+#include "base/text/glob.h"
+#include "db/pubsub/publication.h"
 #include "front/pubsub/audience.h"
+#include "front/resp/cluster/sentinel.h"
 #include "front/resp/reply_queue.h"
-#include "front/resp/resp_sentinel.h"
-#include "front/resp/resp_session.h"
+#include "front/resp/session.h"
 
 /* A channel or pattern that has subscribers. */
 struct topic {

@@ -33,7 +33,7 @@ struct subscriber {
     struct list subscriptions[TOPIC_KIND_COUNT]; /* Oldest first. */
     size_t counts[TOPIC_KIND_COUNT];
     size_t bytes;              /* About their memory. */
-    uint64_t master_changes;   /* Before it subscribed (front/failover.h). */
+    uint64_t master_changes;   /* Before it subscribed (front/session/failover.h). */
     struct list link;          /* Among all of the node. */
     struct notifier *notifier; /* Owned by notifier.c; NULL = none. */
 };

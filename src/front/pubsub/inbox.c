@@ -5,8 +5,8 @@
 #include "front/pubsub/channels.h"
 #include "front/pubsub/message_feed.h"
 #include "front/pubsub/send_order.h"
-#include "front/resp/resp_sentinel.h"
-#include "front/resp/resp_session.h"
+#include "front/resp/cluster/sentinel.h"
+#include "front/resp/session.h"
 #include "node/links/broadcast.h"
 
 /* The feed outlives the last subscriber by so long: locks and RPC libraries subscribe briefly. */

@@ -6,7 +6,7 @@
  * before it answers its client. So whatever is published after that answer queues behind it.
  *
  *   broadcast                                           answer
- *   a publication (db/publication.h)                    receivers u64
+ *   a publication (db/pubsub/publication.h)                    receivers u64
  *   'M', a position, a publication without its message  receivers u64
  *
  * A position from the feed is deferred if its writer's previous broadcast may not have arrived. A

@@ -3,7 +3,7 @@
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "db/reply.h"
-#include "front/session.h"
+#include "front/session/session.h"
 #include "node/context/change_page.h"
 
 #define POLL_MS  500

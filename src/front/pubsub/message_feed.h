@@ -1,4 +1,5 @@
-/* Reads the logged messages (db/logged_messages.h) of all Raft shards for one node's subscribers.
+/* Reads the logged messages (db/pubsub/logged_messages.h) of all Raft shards for one node's
+ * subscribers.
  *
  * It polls the nearest replica of each shard. It asks the leader for its first position, when that
  * replica fails or has a gap, and when a position is known to be committed but has not been read.
@@ -7,7 +8,7 @@
 #ifndef Q_FRONT_PUBSUB_MESSAGE_FEED_H
 #define Q_FRONT_PUBSUB_MESSAGE_FEED_H
 
-#include "db/logged_messages.h"
+#include "db/pubsub/logged_messages.h"
 
 struct front;
 struct message_feed;

@@ -1,14 +1,14 @@
 #include "front/pubsub/notifier.h"
 
-#include "base/glob.h"
 #include "base/os/heap.h"
+#include "base/text/glob.h"
+#include "db/keys/slot_set.h"
 #include "db/machine/notify.h"
-#include "db/notification_channel.h"
-#include "db/slot_set.h"
+#include "db/pubsub/notification_channel.h"
 #include "front/acl/directory.h"
 #include "front/acl/selectors.h"
-#include "front/resp/resp_session.h"
-#include "front/resp/topology.h"
+#include "front/resp/cluster/topology.h"
+#include "front/resp/session.h"
 #include "front/watch/feed.h"
 
 #include <stdio.h>

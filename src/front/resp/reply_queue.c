@@ -4,7 +4,7 @@
 #include "base/inline.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
-#include "front/resp/resp_observe.h"
+#include "front/resp/observe.h"
 #include "front/tracking/tracking.h"
 
 #define SLOTS_FIRST 4

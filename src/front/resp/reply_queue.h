@@ -10,7 +10,7 @@
 #ifndef Q_FRONT_RESP_REPLY_QUEUE_H
 #define Q_FRONT_RESP_REPLY_QUEUE_H
 
-#include "front/resp/resp_session.h"
+#include "front/resp/session.h"
 
 /* Unread output past which a connection is dropped instead of getting another push. */
 #define PUSH_OUTPUT_MAX ((size_t)32 * 1024 * 1024)
@@ -31,7 +31,7 @@ struct buf *slot_reply(struct slot *slot);
 void slot_finish(struct slot *slot);
 /* Sends the complete replies that client tracking was holding back. */
 void reply_queue_flush(struct resp_session *resp);
-/* Moves the notes of a transaction (resp_slow.h) into the slot of its EXEC. */
+/* Moves the notes of a transaction (slow_commands.h) into the slot of its EXEC. */
 void slot_take_slow_notes(struct slot *slot, struct buf *notes);
 void slot_drop_slow_notes(struct slot *slot);
 /* The bytes of the slots, with their printed replies and notes. */
@@ -69,7 +69,7 @@ void reply_queue_push_lines(struct resp_session *resp, struct bytes lines);
 /* ---- closing ---- */
 
 /* No further command starts and no push is taken. The connection closes after its last reply.
- * resp_drop.h also bounds the wait for that. */
+ * drop.h also bounds the wait for that. */
 void reply_queue_close(struct resp_session *resp);
 /* Likewise, but it closes after the replies that are complete, without waiting for others. */
 void reply_queue_abort(struct resp_session *resp);

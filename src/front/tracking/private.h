@@ -2,7 +2,7 @@
 #ifndef Q_FRONT_TRACKING_PRIVATE_H
 #define Q_FRONT_TRACKING_PRIVATE_H
 
-#include "front/resp/resp_session.h"
+#include "front/resp/session.h"
 #include "front/tracking/tracking.h"
 #include "front/watch/feed.h"
 #include "node/links/broadcast.h"

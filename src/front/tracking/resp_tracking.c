@@ -1,6 +1,6 @@
 /* CLIENT TRACKING, CACHING, GETREDIR and TRACKINGINFO. Errors have Redis's texts. */
 #include "base/os/heap.h"
-#include "front/resp/resp_handlers.h"
+#include "front/resp/handlers.h"
 #include "front/tracking/private.h"
 
 /* Of a prefix in an error. */

@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "base/os/heap.h"
-#include "node/router/watching.h"
+#include "node/router/read/watch_changes.h"
 
 #include <stdio.h>
 

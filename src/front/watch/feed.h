@@ -1,5 +1,5 @@
 /* Watching keys: asks all shards of a keyspace what has changed from a position on
- * (node/raft/changes.h), and, when nothing has, waits until something does.
+ * (node/groups/changes.h), and, when nothing has, waits until something does.
  *
  * A position names, for each shard, the entry of its log to go on from. As text it is
  *
@@ -19,7 +19,7 @@
 #ifndef Q_FRONT_WATCH_FEED_H
 #define Q_FRONT_WATCH_FEED_H
 
-#include "front/session.h"
+#include "front/session/session.h"
 #include "node/context/change_page.h"
 
 /* Most changes of one answer, and longest wait. */

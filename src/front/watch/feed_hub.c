@@ -6,7 +6,7 @@
 #include "base/os/heap.h"
 #include "db/reply.h"
 #include "front/watch/feed.h"
-#include "node/router/watching.h"
+#include "node/router/read/watch_changes.h"
 
 /* How long one request may wait; feeds end when their time is up, to that precision. */
 #define POLL_MS 500

@@ -1,9 +1,9 @@
 #include "node/background/pacer.h"
 
-#include "base/disk_allowance.h"
 #include "base/min_max.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
+#include "base/resources/disk_allowance.h"
 #include "node/context/context.h"
 
 #define SLICE_SIZE_MIN ((uint64_t)128 * 1024)

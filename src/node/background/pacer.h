@@ -53,7 +53,8 @@ struct pacer *node_pacer(const struct node_context *ctx);
 void pacer_note_sync(struct pacer *pacer, uint64_t now_ms, uint64_t took_us);
 /* Records that requests are in progress. */
 void pacer_note_requests(struct pacer *pacer);
-/* The share of the time in which background work may use the disk (base/disk_allowance.h). */
+/* The share of the time in which background work may use the disk
+ * (base/resources/disk_allowance.h). */
 unsigned pacer_disk_percent(const struct pacer *pacer, uint64_t now_ms);
 
 /* ---- slices ---- */

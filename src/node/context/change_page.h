@@ -22,8 +22,8 @@ struct change_source {
  * changes; or every key that has either, for those who only want to know when to look. */
 #define CHANGES_AS_EVENTS   1U
 #define CHANGES_OF_ANY_KIND 2U
-/* Cluster version 4: published messages instead, as a page of db/logged_messages.h. `a` is then the
- * first stamp wanted. */
+/* Cluster version 4: published messages instead, as a page of db/pubsub/logged_messages.h. `a` is
+ * then the first stamp wanted. */
 #define CHANGES_AS_MESSAGES 4U
 
 #define CHANGE_EPOCH_MAX   (UINT64_C(1) << 52)

@@ -12,7 +12,7 @@
 #include "node/context/options.h"
 #include "node/context/view.h"
 #include "node/env.h"
-#include "store/wal.h"
+#include "store/wal/wal.h"
 
 /* For metrics, since the start of the process. */
 struct node_counters {
@@ -45,7 +45,7 @@ struct node_context {
     bool booted;           /* The map is stored and the replicas run. */
     bool has_real_map;     /* `view` is no guess, and the data directory has its format version. */
     bool has_joined;       /* This process has joined an existing cluster. */
-    bool has_split_brain;  /* Its cluster refuses writes (node/control/membership/claims.h). */
+    bool has_split_brain;  /* Its cluster refuses writes (node/control/membership/split_brain.h). */
     bool has_seen_removal; /* This process has had a map in which its node is being removed. */
     bool log_awaits_flush; /* Applying pauses until a flush lets the logs in memory be cut. */
     int failure;           /* Q_OK, or why the node must stop. */
@@ -54,7 +54,7 @@ struct node_context {
     uint64_t started_at_ms;
     uint64_t log_memory;     /* Of the logs of replicas and copies (log_memory.h). */
     uint64_t log_due_ms;     /* When the last large write of the log should be complete. */
-    uint64_t busy_until_ms;  /* See node/raft/busy.h. */
+    uint64_t busy_until_ms;  /* See node/raft/stall_keepalive.h. */
     uint64_t claims_from_ms; /* Since when the ledger has had claims; 0 = it has none. */
     struct apply_timer apply_timer;
     struct node_counters counters;

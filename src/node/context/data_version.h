@@ -17,8 +17,9 @@
 /* The version that the contents of the file name; 0 unless this program supports it. */
 uint16_t data_version_parse(struct bytes text);
 
-/* Q_OK or Q_EIO. Whoever opens the directory has checked the file (server/data_directory.h), so a
- * missing or unsupported one simply reads as version 1. */
+/* Q_OK or Q_EIO. Whoever opens the directory has checked the file
+ * (server/directory/data_directory.h), so a missing or unsupported one simply reads as version 1.
+ */
 int data_version_load(struct files *files, uint16_t *out_version);
 
 /* Makes the version at least `version`; durable when it returns Q_OK. Q_EIO, Q_ENOSPC. */

@@ -5,7 +5,7 @@
 
 #include "core/cluster/map.h"
 #include "node/parts.h"
-#include "store/wal.h"
+#include "store/wal/wal.h"
 
 /* What frames to peers are sealed with; 0 until the cluster is known. */
 uint64_t node_cluster_id(const struct node_context *ctx);
@@ -14,7 +14,7 @@ uint64_t node_cluster_id(const struct node_context *ctx);
 node_id node_self(const struct node_context *ctx);
 /* How long a request without a time-out of its own may take. */
 uint32_t node_request_timeout_ms(const struct node_context *ctx);
-/* The memory that one command may take on this node (db/machine/meter.h); 0 = any. */
+/* The memory that one command may take on this node (db/machine/memory/meter.h); 0 = any. */
 uint64_t node_command_memory(const struct node_context *ctx);
 /* The newest cluster map this node knows; NULL before it knows its cluster. Borrowed until the next
  * event or turn. */

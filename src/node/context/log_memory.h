@@ -1,6 +1,6 @@
 /* The memory that the logs of a node take, Raft's and the leaderless ones together.
  *
- * ctx->log_memory is the sum; lifecycle/compaction.c keeps it below options.log_memory_max.
+ * ctx->log_memory is the sum; lifecycle/log_compaction.c keeps it below options.log_memory_max.
  */
 #ifndef Q_NODE_CONTEXT_LOG_MEMORY_H
 #define Q_NODE_CONTEXT_LOG_MEMORY_H

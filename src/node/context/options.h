@@ -11,7 +11,7 @@
 /* The first group of keys. */
 #define GROUP_FIRST ((group_id)1)
 
-/* As many as the log has streams (store/wal.h). */
+/* As many as the log has streams (store/wal/wal.h). */
 #define SHARDS_MAX 4096
 
 struct own_shard {
@@ -53,11 +53,11 @@ struct node_options {
     uint32_t bitmap_size_max; /* 0 = VALUE_SIZE_MAX. */
     uint64_t log_keep_bytes;
     /* The log on disk for absent members may reach this size or that of the data, whichever is
-     * larger (node/raft/retention.h); 0 = none is retained for them. */
+     * larger (node/raft/log/retention.h); 0 = none is retained for them. */
     uint64_t log_retain_min;
     /* Hard limit, also in recovery (node/context/log_memory.h); 0 = none. */
     uint64_t log_memory_max;
-    /* The limit and the ceiling of db/machine/meter.h; 0 = none. */
+    /* The limit and the ceiling of db/machine/memory/meter.h; 0 = none. */
     uint64_t command_memory_max;
     uint64_t entry_memory_max;
     uint64_t wal_segment_size;
@@ -127,7 +127,7 @@ struct node_options {
      * they remember of it. It still asks, and stops when its directory is an old copy. */
     bool resume_alone;
     /* Of two nodes, one that cannot remove the other for want of its vote may go on without it:
-     * compat/common/node/rescue_alone.h. */
+     * compat/common/node/force_single_node.h. */
     bool goes_on_alone;
     /* An empty node at a member's address replaces it at once, and the cluster map is rebuilt when
      * such nodes were its majority: compat/common/node/map_rebuild.h. The same on all nodes.
@@ -149,7 +149,7 @@ struct node_options {
     /* The nonce of the first cell of its process (core/cluster/processes.h); 0 = it is that one. */
     uint64_t first_cell;
     char zone[CLUSTER_NAME_SIZE_MAX]; /* For the spread of replicas; may be empty. */
-    bool is_in_jar; /* It is looked at, and will not run: node/offline/rescue_jar.h. */
+    bool is_in_jar; /* It is looked at, and will not run: node/offline/offline_node.h. */
     /* Borrowed; NULL = none. `own` and `rebuilds_map` need one. */
     const struct node_policy *policy;
     struct own_keyspace own; /* That the cluster is to have besides the first one. */

@@ -1,10 +1,11 @@
 /* What this node knows of its cluster: the newest cluster map it has met, compiled for routing.
  *
  * It begins with the map that the genesis makes, the same on every node, and becomes newer by the
- * entries of group 0 (node/control/map/root) or from other nodes (node/control/map/map_exchange).
- * It is stored before anybody acts on it: what a replica writes to the log must find its group in
- * the map again after a crash. An older map is never wrong, only late: a replica's own log says who
- * its members are, and a request that comes to the wrong node is sent on or refused.
+ * entries of group 0 (node/control/map/map_group) or from other nodes
+ * (node/control/map/map_exchange). It is stored before anybody acts on it: what a replica writes to
+ * the log must find its group in the map again after a crash. An older map is never wrong, only
+ * late: a replica's own log says who its members are, and a request that comes to the wrong node is
+ * sent on or refused.
  */
 #ifndef Q_NODE_CONTEXT_VIEW_H
 #define Q_NODE_CONTEXT_VIEW_H

@@ -5,7 +5,7 @@
 #include "base/os/buf.h"
 #include "node/parts.h"
 
-/* The client addresses that a peer has advertised (membership/about.h). */
+/* The client addresses that a peer has advertised (membership/advertise.h). */
 struct about_peer {
     struct buf list;    /* Owned, encoded; empty = none. */
     uint64_t hash;      /* Of `list`; 0 = none. */

@@ -3,14 +3,14 @@
 #define Q_NODE_LEADERLESS_PRIVATE_H
 
 #include "base/check.h"
-#include "core/leaderless/median_clock.h"
+#include "core/leaderless/clock/median_clock.h"
 #include "node/context/context.h"
-#include "node/leaderless/clock_driver.h"
 #include "node/leaderless/repair/stranded.h"
 #include "node/leaderless/rounds/replica_choice.h"
 #include "node/leaderless/rounds/write_copy.h"
 #include "node/leaderless/shards.h"
-#include "node/leaderless/time_lead.h"
+#include "node/leaderless/time/clock_driver.h"
+#include "node/leaderless/time/time_lead.h"
 
 /* What the leaderless shards keep of a peer. */
 struct leaderless_shards_peer {
@@ -138,7 +138,7 @@ static inline void leaderless_log_own_write(struct leaderless_replica *replica,
     leaderless_log_append(replica, LEADERLESS_ENTRY_WRITE, payload, answer_to);
 }
 
-/* answers.c */
+/* replica_answers.c */
 /* As leaderless_replica_repair, for a caller that has checked the disk's space itself. */
 bool leaderless_log_repair(struct leaderless_replica *replica,
                            struct bytes record,

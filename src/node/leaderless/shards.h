@@ -21,17 +21,17 @@
 
 #include "base/list.h"
 #include "core/leaderless/leaderless.h"
+#include "core/leaderless/lifecycle/replica_life.h"
 #include "core/leaderless/message.h"
-#include "core/leaderless/replica_life.h"
-#include "core/leaderless/stable.h"
+#include "core/leaderless/stable_time.h"
 #include "db/machine/machine.h"
 #include "node/context/payload.h"
-#include "node/leaderless/change_feed.h"
-#include "node/leaderless/log_entry.h"
 #include "node/leaderless/repair/scan_position.h"
 #include "node/leaderless/repair/scrub.h"
+#include "node/leaderless/storage/change_feed.h"
+#include "node/leaderless/storage/log_entry.h"
 #include "node/parts.h"
-#include "store/wal.h"
+#include "store/wal/wal.h"
 
 struct transfer;
 struct moving;
@@ -224,7 +224,7 @@ void leaderless_shards_report(struct leaderless_shards *shards);
 /* Has all nodes beat and report until that time is stable; nothing if it is in the future. */
 void leaderless_await_stable(struct leaderless_shards *shards, hlc_time time);
 
-/* ---- pacing.c ---- */
+/* ---- stream_batching.c ---- */
 
 /* Peers and watchers may lack something: they are sent it within linger_ms. */
 void leaderless_replica_touch(struct leaderless_replica *replica);
@@ -241,7 +241,7 @@ uint32_t leaderless_fastest(const struct leaderless_shards *shards, const struct
 void leaderless_shards_push(struct leaderless_shards *shards);
 uint64_t leaderless_shards_push_deadline(const struct leaderless_shards *shards);
 
-/* ---- answers.c ---- */
+/* ---- replica_answers.c ---- */
 
 /* Answers the coordinator that waits for an applied entry. */
 void leaderless_answer_entry(struct leaderless_replica *replica,

@@ -3,7 +3,7 @@
 #ifndef Q_NODE_LINKS_INCARNATION_ORDER_H
 #define Q_NODE_LINKS_INCARNATION_ORDER_H
 
-#include "core/cluster/boot/witness.h"
+#include "core/cluster/boot/high_water_mark.h"
 #include "node/links/peers.h"
 
 /* Whether the process `a` ran before `b`. A start that fails the check is not counted, so the next

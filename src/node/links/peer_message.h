@@ -15,7 +15,7 @@
  *     SNAPSHOT_ACK     struct snapshot_ack
  *     RESUME           rows (struct resume_row), one for each group asked about
  *     RESUME_ANSWER    struct resume_answer, rows
- *     ABOUT            client addresses of the sender (node/control/membership/about.h)
+ *     ABOUT            client addresses of the sender (node/control/membership/advertise.h)
  *     MAP_ASK          version u64: what changed since?
  *     MAP              what changed, or the whole map (core/cluster/map: cluster_map_delta)
  *     JOIN, INVITE, JOIN_ANSWER, WHO: node/links/join_message
@@ -35,7 +35,7 @@
 
 #include "base/cursor.h"
 #include "base/ids.h"
-#include "core/cluster/boot/witness.h"
+#include "core/cluster/boot/high_water_mark.h"
 
 enum peer_message_type {
     PEER_HELLO = 1,
@@ -44,7 +44,7 @@ enum peer_message_type {
     PEER_FORWARD_REPLY = 4,
     PEER_SNAPSHOT_CHUNK = 5,
     PEER_SNAPSHOT_ACK = 6,
-    PEER_SNAPSHOT_DATA = 80, /* node/raft/snapshot_message.h */
+    PEER_SNAPSHOT_DATA = 80, /* node/raft/snapshot/message.h */
     PEER_SNAPSHOT_REPLY = 81,
     PEER_SNAPSHOT_NOTICE = 82,
     PEER_RESUME = 7,
@@ -63,14 +63,14 @@ enum peer_message_type {
     PEER_REBUILD = 22,
     PEER_LEADERLESS = 23,
     PEER_FORWARD_ORDERED = 30,
-    PEER_FORWARD_CHECK = 70, /* node/router/check_message.h */
+    PEER_FORWARD_CHECK = 70, /* node/router/forward/check_message.h */
     PEER_RELAY = 71,         /* node/links/relay.h */
-    PEER_OUTCOMES = 72,      /* node/router/outcome_message.h */
+    PEER_OUTCOMES = 72,      /* node/router/forward/outcome_message.h */
     PEER_VERSION = 34,
     PEER_CHANNELS = 85, /* node/links/channels.h */
     PEER_HEALTH = 86,   /* node/control/health/health_report.h */
     PEER_PIECE = 87,    /* node/links/pieces.h */
-    PEER_PROBE = 45,    /* compat/common/node/roll_call_message.h */
+    PEER_PROBE = 45,    /* compat/common/node/member_probe_message.h */
     PEER_PROBE_ANSWER = 46,
     PEER_HINTS = 49, /* A batch: core/leaderless/hint.h */
     PEER_HINTS_ACK = 50,
@@ -79,17 +79,17 @@ enum peer_message_type {
     PEER_LINKS = 51,     /* node/control/health/link_report.h */
     PEER_BROADCAST = 63, /* node/links/broadcast.h */
     PEER_BROADCAST_ACK = 64,
-    PEER_SPACE = 68,     /* node/raft/disk_space.h */
+    PEER_SPACE = 68,     /* node/groups/disk_space.h */
     PEER_DROP = 104,     /* struct drop_message */
-    PEER_MEMORY = 96,    /* node/raft/memory_limits.h */
-    PEER_BUSY = 69,      /* node/raft/busy.h */
+    PEER_MEMORY = 96,    /* node/raft/apply/memory_limits.h */
+    PEER_BUSY = 69,      /* node/raft/stall_keepalive.h */
     PEER_CLAIM = 75,     /* core/cluster/boot/claim.h */
     PEER_LEADERS = 76,   /* node/raft/leader_notices.h */
     PEER_ECHO = 77,      /* node/links/resend.h */
     PEER_DISK_TIME = 92, /* node/control/rebalance/slow_disk.h */
     PEER_SET_ASIDE = 97, /* node/control/membership/set_aside.h */
     PEER_TERMS = 119,    /* node/control/backup/term_check.h */
-    PEER_ARCHIVES = 120, /* node/raft/archive_holds.h */
+    PEER_ARCHIVES = 120, /* node/raft/log/archive_holds.h */
     PEER_CLOCK = 39      /* node/links/cluster_clock.h */
 };
 
@@ -171,7 +171,7 @@ struct snapshot_ack {
 #define SNAPSHOT_CHUNK_HEADER_SIZE 49
 #define SNAPSHOT_ACK_SIZE          17
 
-/* "What do you remember of me?" (core/cluster/boot/resume), for many groups at once. In the
+/* "What do you remember of me?" (core/cluster/boot/rollback_check), for many groups at once. In the
  * question: what the asker's log holds, for the log of the one asked. In the answer: the largest
  * promise that is remembered of an earlier process of the asker. */
 struct resume_row {
@@ -186,7 +186,7 @@ struct resume_answer {
     uint64_t incarnation; /* The newest heard of but that one; 0 = none. */
 };
 
-/* What a replica's state hashed to at an entry (node/raft/checksum.h). */
+/* What a replica's state hashed to at an entry (node/raft/checksum/checksum.h). */
 struct checksum_report {
     group_id group;
     raft_term term; /* Of the entry. */
@@ -209,7 +209,8 @@ struct checksum_verdict {
     uint64_t hash;
 };
 
-/* A replica whose state is wrong (node/raft/fence.h) asks the leader for a snapshot. */
+/* A replica whose state is wrong (node/raft/checksum/quarantine.h) asks the leader for a snapshot.
+ */
 struct rebuild_request {
     group_id group;
     raft_term term;     /* In which the receiver leads. */

@@ -38,7 +38,7 @@ struct peer {
     uint64_t sent_at_ms;    /* This node's last sign of life to it that bulk data cannot delay. */
     uint64_t refused_at_ms; /* When a connection to it was last refused; 0 = never. */
     uint64_t asked_at_ms;   /* First FORWARD since its last reply; 0 = none. */
-    uint64_t busy_until_ms; /* See node/raft/busy.h. */
+    uint64_t busy_until_ms; /* See node/raft/stall_keepalive.h. */
     uint64_t stopping;      /* The incarnation that has announced its stop; 0 = none. */
 
     /* The newest cluster version that it supports (node/links/upgrade.h); 0 = not announced. */

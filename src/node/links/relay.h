@@ -5,7 +5,7 @@
  * The third node passes it on once and keeps no state. Raft messages are never relayed, and a
  * relayed message is no sign of life of its sender.
  *
- * node/router/forward_check.h chooses the path.
+ * node/router/forward/forward_check.h chooses the path.
  */
 #ifndef Q_NODE_LINKS_RELAY_H
 #define Q_NODE_LINKS_RELAY_H

@@ -28,7 +28,7 @@ struct groups_events {
                       struct buf *replies);
     /* The entries [first, last] are on their way to the disk; there may be none. */
     void (*entries_logged)(void *owner, struct replica *replica, raft_index first, raft_index last);
-    /* The entry is not finished, and will be due again (db/machine/long_entry.h). */
+    /* The entry is not finished, and will be due again (db/machine/memory/long_entry.h). */
     void (*entry_suspended)(void *owner, struct replica *replica, raft_index index);
     /* The entry's reply starts at `reply_start` in replica_batch_replies; it is not committed yet.
      */

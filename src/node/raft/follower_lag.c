@@ -4,8 +4,8 @@
 #include "base/min_max.h"
 #include "base/os/heap.h"
 #include "node/context/context.h"
+#include "node/groups/disk_space.h"
 #include "node/links/peers.h"
-#include "node/raft/disk_space.h"
 #include "node/raft/private.h"
 
 /* The measured round trip includes the peer's long turns, so only this much of it is allowed. */

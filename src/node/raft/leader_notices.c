@@ -1,8 +1,8 @@
 #include "node/raft/leader_notices.h"
 
 #include "node/context/context.h"
+#include "node/groups/groups.h"
 #include "node/links/peers.h"
-#include "node/raft/groups.h"
 #include "node/raft/private.h"
 #include "node/raft/replica.h"
 

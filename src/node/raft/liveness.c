@@ -4,9 +4,9 @@
 #include "base/mark.h"
 #include "core/raft/suspect.h"
 #include "node/context/context.h"
+#include "node/groups/groups.h"
 #include "node/links/peer_message.h"
 #include "node/links/peers.h"
-#include "node/raft/groups.h"
 #include "node/raft/private.h"
 #include "node/raft/replica.h"
 

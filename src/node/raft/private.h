@@ -2,11 +2,11 @@
 #ifndef Q_NODE_RAFT_PRIVATE_H
 #define Q_NODE_RAFT_PRIVATE_H
 
-#include "node/raft/gathering.h"
-#include "node/raft/groups.h"
+#include "node/groups/groups.h"
 #include "node/raft/leader_notices.h"
-#include "node/raft/linger.h"
-#include "node/raft/log_tails.h"
+#include "node/raft/log/append_batching.h"
+#include "node/raft/log/group_commit.h"
+#include "node/raft/log/log_tails.h"
 
 /* Messages of Raft that leave together at the end of the turn (raft_batch.c). */
 struct raft_batch {
@@ -29,7 +29,7 @@ struct raft_peer {
     uint64_t memory_limit;       /* As it has reported (memory_limits.h), ... */
     uint64_t memory_incarnation; /* ... in this incarnation; 0 = it has not. */
 
-    /* The rollback check (resume_driver.h). */
+    /* The rollback check (rollback_driver.h). */
     struct witness witness;     /* The peer's starts; each replica records its promises. */
     struct buf resume_rows;     /* Queries that are sent as one message. */
     uint64_t stale_incarnation; /* An incarnation found to run on an old directory. */
@@ -89,7 +89,7 @@ struct groups {
     struct change_memory change_memory;
     struct message_memory message_memory;
     size_t outcome_bytes;      /* Memory of all remembered replies. */
-    struct list kept_outcomes; /* Of replicas that have left, the oldest first (outcomes.c). */
+    struct list kept_outcomes; /* Of replicas that have left, the oldest first (reply_cache.c). */
 };
 
 /* replica.c */
@@ -102,7 +102,7 @@ void replica_write_message(const struct replica *replica,
                            struct buf *out);
 void replica_write_entry(const struct raft_entry *entry, struct buf *out);
 
-/* applying.c */
+/* apply/apply.c */
 /* Applies entries [first, last]; it may stop early, or wait for the engine. */
 void replica_apply(struct replica *replica, raft_index first, raft_index last);
 
@@ -111,23 +111,23 @@ void replica_apply(struct replica *replica, raft_index first, raft_index last);
  * raft_batches_send sends each peer's queue as one message. */
 void raft_batch_add(struct groups *groups, node_id to, enum channel channel, struct bytes message);
 
-/* snapshot_send.c */
+/* snapshot/send.c */
 void snapshot_send_start(struct replica *replica, node_id to);
 /* Sends a snapshot to replace a follower's state, even if its log is up to date. */
 void snapshot_send_rebuild(struct replica *replica, node_id to);
 /* Cancels the outgoing snapshots of a replica that is being removed. */
 void snapshot_send_leave(struct replica *replica);
 
-/* snapshot_install.c */
+/* install.c */
 /* Whether the replica's log must not change, because it will restart after the snapshot that is
  * being installed. */
 bool snapshot_is_deaf(const struct replica *replica);
 
-/* snapshot_receive.c */
+/* snapshot/receive.c */
 void snapshot_receive_leave(const struct replica *replica);
 
 /* Whether the peer had been silent for an election timeout when this node last read its messages
- * between two pieces of long work. Further work then gives it no more time (busy.c). */
+ * between two pieces of long work. Further work then gives it no more time (stall_keepalive.c). */
 bool peer_was_silent_before_busy(const struct groups *groups, const struct peer *peer);
 
 #endif

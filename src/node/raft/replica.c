@@ -8,15 +8,15 @@
 #include "core/raft/history.h"
 #include "node/context/context.h"
 #include "node/context/log_memory.h"
+#include "node/groups/disk_admission.h"
+#include "node/groups/groups.h"
 #include "node/links/peers.h"
-#include "node/raft/disk_intake.h"
 #include "node/raft/follower_lag.h"
-#include "node/raft/groups.h"
-#include "node/raft/log_sender.h"
+#include "node/raft/inspect/trace.h"
+#include "node/raft/log/log_sender.h"
 #include "node/raft/private.h"
 #include "node/raft/raft_channel.h"
-#include "node/raft/resume_driver.h"
-#include "node/raft/trace.h"
+#include "node/raft/rollback_driver.h"
 
 #define RING_FIRST         16 /* Most groups of a node have little to do; a power of two. */
 #define EFFECTS_MAX        64
@@ -364,7 +364,7 @@ void replica_log_entries(struct replica *replica, raft_index first, raft_index l
 
 /* How far the log is committed is worth no write of its own, but now and then it goes along with
  * one: when a majority is lost for ever, what is left is judged by it
- * (node/control/disaster/rescue.h). */
+ * (node/control/disaster/recover.h). */
 static bool is_commit_due(const struct replica *replica)
 {
     return replica->raft.commit_index > replica->noted_commit &&

@@ -3,24 +3,24 @@
 #define Q_NODE_RAFT_REPLICA_H
 
 #include "base/os/timer_heap.h"
-#include "core/cluster/boot/resume.h"
+#include "core/cluster/boot/rollback_check.h"
 #include "core/hlc/hlc.h"
 #include "core/raft/raft.h"
 #include "db/machine/machine.h"
 #include "node/context/payload.h"
+#include "node/groups/changes.h"
 #include "node/links/channels.h"
 #include "node/parts.h"
-#include "node/raft/changes.h"
-#include "node/raft/checksum.h"
-#include "node/raft/fence.h"
+#include "node/raft/apply/layout_migration.h"
+#include "node/raft/apply/memory_limits.h"
+#include "node/raft/apply/recent_messages.h"
+#include "node/raft/apply/reply_cache.h"
+#include "node/raft/apply/shard_clock.h"
+#include "node/raft/checksum/checksum.h"
+#include "node/raft/checksum/quarantine.h"
+#include "node/raft/inspect/role_history.h"
 #include "node/raft/liveness.h"
-#include "node/raft/maintenance.h"
-#include "node/raft/memory_limits.h"
-#include "node/raft/outcomes.h"
-#include "node/raft/recent_messages.h"
-#include "node/raft/role_history.h"
-#include "node/raft/shard_clock.h"
-#include "store/wal.h"
+#include "store/wal/wal.h"
 
 /* A SAVE effect of Raft, and the log position at which it is durable. */
 struct save_ticket {
@@ -117,7 +117,8 @@ struct replica {
     struct resharding_job *resharding; /* While it leads and has keys to hand over. */
 };
 
-/* A local replica's lack of disk space (disk_intake.h). It outlives a replica that is dropped. */
+/* A local replica's lack of disk space (disk_admission.h). It outlives a replica that is dropped.
+ */
 struct replica_space {
     bool is_blocked;         /* It has declined data, and still has no room ... */
     uint64_t wanted_size;    /* ... for so many bytes. */
@@ -181,7 +182,7 @@ void replica_note_log(struct replica *replica);
 wal_ticket replica_save_state(struct replica *replica, struct raft_hard_state hard);
 /* Age of local state in ms, as told by the leader; UINT64_MAX when never heard. */
 uint64_t replica_age_ms(const struct replica *replica);
-/* applying.c: while entries are applied, appends the reply of a read between the last one and
+/* apply/apply.c: while entries are applied, appends the reply of a read between the last one and
  * `entry`. False, without a reply, when the node has failed or the read waits for memory. */
 bool replica_read_before(struct replica *replica,
                          const struct raft_entry *entry,

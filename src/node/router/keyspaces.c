@@ -2,12 +2,12 @@
 
 #include "base/check.h"
 #include "base/inline.h"
+#include "db/keys/same_point.h"
 #include "db/reply.h"
-#include "db/same_point.h"
 #include "db/transaction.h"
 #include "node/context/context.h"
 #include "node/router/private.h"
-#include "node/router/requests.h"
+#include "node/router/request/requests.h"
 
 #include <stdio.h>
 

@@ -5,9 +5,9 @@
 #include "base/mark.h"
 #include "db/reply.h"
 #include "node/context/context.h"
-#include "node/raft/groups.h"
+#include "node/groups/groups.h"
 #include "node/router/private.h"
-#include "node/router/requests.h"
+#include "node/router/request/requests.h"
 
 #include <stdio.h>
 

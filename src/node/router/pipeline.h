@@ -8,10 +8,10 @@
  * follow its predecessor exactly: to the same leader, in the same term. Otherwise it is held until
  * it is the head.
  *
- * - The leader appends a write only behind its predecessor (node/router/forwarding.c), and Raft
- *   commits a log prefix, so the write cannot take effect without it.
+ * - The leader appends a write only behind its predecessor (node/router/forward/forwarding.c), and
+ * Raft commits a log prefix, so the write cannot take effect without it.
  * - A read whose answer comes before its predecessor's runs again.
- * - A held read need not hold up the write behind it (node/router/attached_reads.h).
+ * - A held read need not hold up the write behind it (node/router/read/attached_reads.h).
  *
  * While a keyspace is resharded, a key stays in the lane of its old shard. Lanes are redrawn only
  * when they are empty: after a keyspace has changed, new requests wait in the backlog until the

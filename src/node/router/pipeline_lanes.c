@@ -4,15 +4,15 @@
 #include "base/hash.h"
 #include "base/inline.h"
 #include "base/os/heap.h"
-#include "db/logged_messages.h"
+#include "db/pubsub/logged_messages.h"
 #include "db/script/evaluate.h"
 #include "db/transaction.h"
 #include "node/context/context.h"
 #include "node/context/payload.h"
-#include "node/router/admission.h"
 #include "node/router/cross_shard/adapter.h"
 #include "node/router/private.h"
-#include "node/router/requests.h"
+#include "node/router/request/admission.h"
+#include "node/router/request/requests.h"
 #include "node/router/router.h"
 
 /* More than a session has in flight. */

@@ -3,14 +3,14 @@
 #ifndef Q_NODE_ROUTER_PRIVATE_H
 #define Q_NODE_ROUTER_PRIVATE_H
 
-#include "node/router/attached_reads.h"
 #include "node/router/cross_shard/reservations.h"
-#include "node/router/fetching.h"
 #include "node/router/key_stats/key_stats.h"
-#include "node/router/long_scripts/long_scripts.h"
 #include "node/router/map_change.h"
 #include "node/router/pipeline_lanes.h"
-#include "node/router/requests.h"
+#include "node/router/read/async_read.h"
+#include "node/router/read/attached_reads.h"
+#include "node/router/request/requests.h"
+#include "node/router/scripts/long_scripts.h"
 #include "node/router/shard_engine.h"
 #include "node/router/state.h"
 
@@ -37,7 +37,7 @@ struct router {
     uint64_t served_total; /* See struct request_load. */
     struct list deadlines; /* Sorted by deadline. */
     struct list counting;
-    struct list assemblies; /* See assembly.h. */
+    struct list assemblies; /* See gather_memory.h. */
     struct fetching fetching;
     keyspace_id cross_slot;              /* See keyspace_note_cross_slot. */
     struct map_change cross_slot_change; /* Records `cross_slot` in the cluster map. */
@@ -58,7 +58,7 @@ struct router {
     struct list scan_snapshots; /* Held, or about to be taken. */
     size_t scan_snapshot_count;
     struct waits *waits;             /* Owned; NULL until a command blocks. */
-    struct list inquiries;           /* Shards with writes in doubt (resolver.c). */
+    struct list inquiries;           /* Shards with writes in doubt (outcome_lookup.c). */
     uint64_t check_at_ms;            /* When forward_check_tick is due; 0 = never. */
     struct cross_shard *cross_shard; /* Owned. */
     struct scripting *scripting;     /* Owned; NULL until it is needed. */
@@ -112,14 +112,15 @@ bool request_append(struct router *router,
  * because the lock of a dead coordinator can outlast the first. An explicit timeout is not
  * extended. */
 void request_wait_for_pause(struct router *router, struct node_request *request);
-/* Extends the deadline of a request that waits for a busy node (raft/busy.h), unless its timeout is
- * explicit or it has waited for as long as a script can take. Returns the ms that were added. */
+/* Extends the deadline of a request that waits for a busy node (raft/stall_keepalive.h), unless its
+ * timeout is explicit or it has waited for as long as a script can take. Returns the ms that were
+ * added. */
 uint32_t request_wait_for_busy_node(struct router *router, struct node_request *request);
 /* The request has moved up in a queue for a lock. It gets at least half a request timeout from now,
  * unless its timeout is explicit. Returns the ms that were added. */
 uint32_t request_advance_in_queue(struct router *router, struct node_request *request);
 
-/* reading.c */
+/* raft_read.c */
 /* A leader begins a linearizable read. */
 void request_start_read(struct router *router,
                         struct replica *replica,
@@ -139,12 +140,12 @@ void request_read_again(struct router *router,
                         struct replica *replica,
                         struct node_request *request);
 
-/* leasing.c */
+/* lease_read.c */
 /* Serves a read under the leader's lease, once the state has caught up. Returns false if the read
  * needs a ReadIndex round. */
 bool leasing_read(struct router *router, struct replica *replica, struct node_request *request);
 
-/* answering.c */
+/* request/completion.c */
 /* Takes the request out of all lists and releases its body. */
 void request_unlink(struct router *router, struct node_request *request);
 /* Moves a request in flight to TRANSACTING, with its body, and from there back to HELD. */
@@ -184,7 +185,7 @@ bool keyspace_is_leaderless(const struct node_context *ctx, keyspace_id id);
 /* The group of an admitted request that concerns only one. */
 group_id keyspace_group_of(const struct node_context *ctx, const struct request *request);
 
-/* elsewhere.c */
+/* request/redirect.c */
 void elsewhere_init(struct router *router);
 /* Routes the request again after a delay that grows with `turned_away`. */
 void request_wait_a_moment(struct router *router, struct node_request *request);
@@ -230,7 +231,7 @@ bool route_knows_leader(const struct route *route);
 /* The group has a new leader: stops waiting the full timeout for forwards to other nodes. */
 void forward_leader_changed(struct router *router, struct route *route, node_id leader);
 
-/* acknowledged.c */
+/* wait_replicas.c */
 /* Answers OP_ACKNOWLEDGED once enough replicas have reached request->index, or at its deadline with
  * the current count. */
 void acknowledged_read(struct router *router,
@@ -239,7 +240,7 @@ void acknowledged_read(struct router *router,
                        const struct request *asked);
 void acknowledged_time_is_up(struct router *router, struct node_request *request);
 
-/* watching.c */
+/* watch_changes.c */
 /* Answers an unlisted OP_CHANGES as soon as there are changes. */
 void changes_read(struct router *router,
                   struct replica *replica,
@@ -280,11 +281,11 @@ void scan_reply_at(const struct scan_stop *stop,
 /* Runs a SCAN that may involve several groups. Returns false for any other request. */
 bool scan_submit(struct router *router, struct node_request *whole);
 
-/* counting.c */
+/* scan/key_count.c */
 void counting_start(struct router *router, struct replica *replica, struct node_request *request);
 void counting_stop(struct node_request *request);
 
-/* expiring.c */
+/* time_tick.c */
 /* Defers an unlisted read until shard time reaches `due_ms`. Returns false if that is 0, or the
  * replica does not lead. */
 bool expiring_wait(struct replica *replica, struct node_request *request, uint64_t due_ms);

@@ -2,12 +2,12 @@
 #include "base/check.h"
 #include "base/mark.h"
 #include "node/context/context.h"
-#include "node/raft/groups.h"
+#include "node/groups/groups.h"
 #include "node/router/blocking/blocking.h"
 #include "node/router/cross_shard/adapter.h"
+#include "node/router/forward/outcome_lookup.h"
 #include "node/router/private.h"
-#include "node/router/resolver.h"
-#include "node/router/timing.h"
+#include "node/router/request/timing.h"
 
 /* The clock is read before every so many entries of a batch. */
 #define TIMED_ENTRIES 16

@@ -9,7 +9,7 @@
 
 #include "node/parts.h"
 #include "node/router/keyspaces.h"
-#include "node/router/node_request.h"
+#include "node/router/request/node_request.h"
 
 void router_submit(struct router *router, struct node_request *request);
 /* Abandons the request: `done` will not be called. A write may still take effect. */

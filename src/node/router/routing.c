@@ -3,12 +3,12 @@
 #include "base/inline.h"
 #include "base/mark.h"
 #include "node/context/context.h"
-#include "node/raft/groups.h"
+#include "node/groups/groups.h"
 #include "node/router/blocking/blocking.h"
 #include "node/router/cross_shard/adapter.h"
-#include "node/router/forward_check.h"
+#include "node/router/forward/forward_check.h"
+#include "node/router/forward/outcome_lookup.h"
 #include "node/router/private.h"
-#include "node/router/resolver.h"
 
 static const struct shard_engine *engine_of(const struct router *router, const struct route *route)
 {

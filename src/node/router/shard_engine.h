@@ -6,7 +6,7 @@
 #ifndef Q_NODE_ROUTER_SHARD_ENGINE_H
 #define Q_NODE_ROUTER_SHARD_ENGINE_H
 
-#include "node/router/requests.h"
+#include "node/router/request/requests.h"
 
 enum local_replica {
     LOCAL_REPLICA_NONE,

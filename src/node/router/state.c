@@ -4,11 +4,11 @@
 #include "base/check.h"
 #include "base/os/heap.h"
 #include "node/links/peers.h"
-#include "node/router/clean_ahead.h"
 #include "node/router/cross_shard/adapter.h"
-#include "node/router/large_replies.h"
+#include "node/router/delete_prefetch.h"
+#include "node/router/forward/large_replies.h"
 #include "node/router/private.h"
-#include "node/router/scripting.h"
+#include "node/router/scripts/scripting.h"
 
 struct router *router_new(struct node_context *ctx, struct links *links, struct groups *groups)
 {

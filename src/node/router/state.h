@@ -22,7 +22,7 @@ struct forwards_taken {
     uint64_t stream_id_max[FORWARD_STREAMS];
 };
 
-/* The path of forwarded requests to a peer (node/router/forward_check.h). */
+/* The path of forwarded requests to a peer (node/router/forward/forward_check.h). */
 struct peer_path {
     uint64_t answered_at_ms; /* The last answer on any path; 0 = none. */
     node_id via;             /* The node that relays them; NODE_NONE = they go directly. */

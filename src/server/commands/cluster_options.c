@@ -2,12 +2,12 @@
 
 #include "base/err.h"
 #include "base/os/heap.h"
-#include "cli/cli_tls.h"
-#include "cli/credentials.h"
-#include "cli/terminal.h"
+#include "cli/connect/cli_tls.h"
+#include "cli/connect/credentials.h"
+#include "cli/text/terminal.h"
 #include "core/cluster/map.h"
 #include "server/config/options_private.h"
-#include "server/dev/dev_control.h"
+#include "server/dev/control.h"
 
 #include <stdlib.h>
 #include <string.h>

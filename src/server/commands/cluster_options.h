@@ -1,13 +1,13 @@
 /* The flags by which a command names its cluster, and what they come to.
  *
  * `--url` and the older flags (`--http`, `--host` and `--port`, `--nodes`, the operand of `shell`)
- * all end in one cli/locator. A flag wins over QUORATE_URL, of which only the use of TLS then
- * counts, for addresses without a scheme.
+ * all end in one cli/connect/locator. A flag wins over QUORATE_URL, of which only the use of TLS
+ * then counts, for addresses without a scheme.
  */
 #ifndef Q_SERVER_COMMANDS_CLUSTER_OPTIONS_H
 #define Q_SERVER_COMMANDS_CLUSTER_OPTIONS_H
 
-#include "cli/locator.h"
+#include "cli/connect/locator.h"
 #include "server/config/options.h"
 
 #define URL_VARIABLE "QUORATE_URL"

@@ -1,7 +1,7 @@
 #include "server/commands/command_table.h"
 
 #include "server/commands/commands.h"
-#include "server/commands/export_command.h"
+#include "server/commands/export.h"
 #include "server/config/config.h"
 
 #include <stdio.h>

@@ -1,6 +1,6 @@
 #include "server/commands/redis_peer_options.h"
 
-#include "cli/renewing_tls.h"
+#include "cli/connect/renewing_tls.h"
 
 #define REDIS_PORT 6379
 

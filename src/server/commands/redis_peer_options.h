@@ -2,9 +2,9 @@
 #ifndef Q_SERVER_COMMANDS_REDIS_PEER_OPTIONS_H
 #define Q_SERVER_COMMANDS_REDIS_PEER_OPTIONS_H
 
-#include "base/url.h"
-#include "cli/cluster_client.h"
-#include "cli/import/import_redis.h"
+#include "base/text/url.h"
+#include "cli/connect/cluster_client.h"
+#include "cli/import/redis/source.h"
 #include "server/config/options.h"
 
 /* Not to be copied: `options` borrows from the other members. */

@@ -3,7 +3,7 @@
 #ifndef Q_SERVER_COMMANDS_SUBCOMMAND_H
 #define Q_SERVER_COMMANDS_SUBCOMMAND_H
 
-#include "cli/cluster_client.h"
+#include "cli/connect/cluster_client.h"
 #include "server/commands/cluster_options.h"
 
 struct subcommand {

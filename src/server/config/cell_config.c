@@ -78,7 +78,7 @@ static void divide_budgets(struct config *config)
 }
 
 /* A further cell founds nothing. Its list is where all cells of the listed processes would be, for
- * the case that they have moved (node/control/membership/joining.h). */
+ * the case that they have moved (node/control/membership/join/joining.h). */
 static void list_all_cells(const struct config *process, struct node_options *node)
 {
     const struct node_options *first = &process->node;

@@ -3,13 +3,13 @@
 #include "base/err.h"
 #include "base/limits.h"
 #include "base/os/log.h"
-#include "cli/text_file.h"
+#include "cli/text/text_file.h"
 #include "compat/common/node/policy.h"
 #include "compat/common/server/profile.h"
 #include "core/cluster/map.h"
-#include "server/cgroup.h"
 #include "server/config/address_check.h"
 #include "server/config/cell_config.h"
+#include "server/memory/cgroup.h"
 #include "server/probe.h"
 
 #include <limits.h>
@@ -18,7 +18,7 @@
 #include <string.h>
 #include <unistd.h>
 
-/* Members redial a loopback address every 50 ms, and others every 500 ms (net/peer_link.c). */
+/* Members redial a loopback address every 50 ms, and others every 500 ms (net/peer/peer_link.c). */
 #define FOUNDING_WAIT_LOOPBACK_MS 250
 
 void config_default_data_directory(char *out, size_t size)

@@ -3,7 +3,7 @@
 #define Q_SERVER_CONFIG_CONFIG_H
 
 #include "front/acl/password.h"
-#include "front/session.h"
+#include "front/session/session.h"
 #include "net/address.h"
 #include "node/node.h"
 #include "server/config/listener_config.h"

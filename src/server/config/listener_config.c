@@ -1,6 +1,6 @@
 #include "server/config/listener_config.h"
 
-#include "base/url.h"
+#include "base/text/url.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -14,9 +14,9 @@
 #ifndef Q_SERVER_CONFIG_LISTENER_CONFIG_H
 #define Q_SERVER_CONFIG_LISTENER_CONFIG_H
 
-#include "front/session.h"
+#include "front/session/session.h"
 #include "net/address.h"
-#include "net/unix_socket.h"
+#include "net/listener/unix_socket.h"
 #include "server/config/options_private.h"
 
 /* HTTP has two more: LISTENER_HTTP, and a profile's. */

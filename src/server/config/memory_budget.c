@@ -3,12 +3,12 @@
 #include "base/check.h"
 #include "base/limits.h"
 #include "base/min_max.h"
-#include "db/machine/meter.h"
-#include "net/peer_link.h"
-#include "node/raft/changes.h"
+#include "db/machine/memory/meter.h"
+#include "net/peer/peer_link.h"
+#include "node/groups/changes.h"
 #include "node/router/blocking/stream_history.h"
-#include "server/cgroup.h"
 #include "server/config/options_private.h"
+#include "server/memory/cgroup.h"
 
 #include <inttypes.h>
 #include <unistd.h>

@@ -1,9 +1,9 @@
 /* One memory budget for a process, and the sizes of the caches and buffers that follow from it.
  *
  * The budget is --memory, as a size or a percentage, or else the cgroup's limit. Each part gets a
- * share as its largest size, which the ledger may lower (base/ledger.h). A part that has a setting
- * of its own gets its share as that setting's default, so an explicit value wins and --print-config
- * shows the result.
+ * share as its largest size, which the ledger may lower (base/resources/ledger.h). A part that has
+ * a setting of its own gets its share as that setting's default, so an explicit value wins and
+ * --print-config shows the result.
  */
 #ifndef Q_SERVER_CONFIG_MEMORY_BUDGET_H
 #define Q_SERVER_CONFIG_MEMORY_BUDGET_H
@@ -19,7 +19,7 @@
 /* The parts that have no setting, in bytes; 0 = the part's own default. */
 struct memory_budget {
     uint64_t size;      /* Of the whole process; 0 = there is no budget. */
-    uint64_t trim_size; /* The budget for server/allocator.h; 0 under an ample limit. */
+    uint64_t trim_size; /* The budget for server/memory/allocator.h; 0 under an ample limit. */
     const char *source; /* "setting", "cgroup" or "none". */
     size_t block_cache; /* Never 0. */
     size_t read_cache;  /* Added to table-memory, for flushed rows only. */
@@ -28,7 +28,7 @@ struct memory_budget {
     size_t log_pending;
     size_t changes;
     size_t stream_history;
-    size_t command;         /* For the one that is running (db/machine/meter.h). */
+    size_t command;         /* For the one that is running (db/machine/memory/meter.h). */
     size_t peer_queue;      /* Of each link. */
     size_t peer_window;     /* Unacknowledged, of a shard's entries or of a transfer to one peer. */
     size_t peer_pieces;     /* Large messages that wait for one peer. */

@@ -28,7 +28,7 @@ enum option_kind {
     OPTION_LISTENERS, /* Entries key=value,key=value..., blanks between; the setting may be given
                        * several times in one place (listener_config.h). */
     OPTION_NUMBER,    /* Decimal, min..max; a duration if the name ends in -us, -ms or -s. */
-    OPTION_SIZE,      /* Bytes, min..max, with or without a unit (base/quantity.h). */
+    OPTION_SIZE,      /* Bytes, min..max, with or without a unit (base/text/quantity.h). */
     OPTION_MEMORY,    /* A SIZE, or a share of the memory from 1% to 100%: see options_percent. */
     OPTION_SWITCH,    /* true or false; the bare flag means true. */
     OPTION_CHOICE     /* One of `choices`, in any case. */

@@ -1,5 +1,5 @@
 /* Settings that are addresses: their canonical form. */
-#include "base/address.h"
+#include "base/text/address.h"
 #include "server/config/options_private.h"
 
 bool options_read_addresses(const struct option_spec *spec,

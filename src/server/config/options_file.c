@@ -1,9 +1,9 @@
 /* The configuration file: its lines (setting_line.h) become settings. */
-#include "base/setting_line.h"
-#include "base/text.h"
-#include "base/utf8.h"
-#include "cli/cli_tls.h"
-#include "cli/text_file.h"
+#include "base/text/setting_line.h"
+#include "base/text/text.h"
+#include "base/text/utf8.h"
+#include "cli/connect/cli_tls.h"
+#include "cli/text/text_file.h"
 #include "server/config/options_private.h"
 
 #include <string.h>

@@ -1,6 +1,6 @@
 /* docs/reference/configuration.md, made from the tables of settings. */
 #include "base/check.h"
-#include "base/quantity.h"
+#include "base/text/quantity.h"
 #include "server/commands/command_table.h"
 #include "server/commands/commands.h"
 #include "server/config/config.h"

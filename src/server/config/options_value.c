@@ -1,7 +1,7 @@
 /* The value of one setting: from any spelling that people use to the one that the program reads. */
-#include "base/quantity.h"
-#include "base/text.h"
-#include "base/utf8.h"
+#include "base/text/quantity.h"
+#include "base/text/text.h"
+#include "base/text/utf8.h"
 #include "server/config/options_private.h"
 
 #include <string.h>

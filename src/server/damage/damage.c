@@ -7,8 +7,8 @@
 #include "net/address.h"
 #include "node/context/identity.h"
 #include "node/context/view.h"
-#include "server/aside_directory.h"
 #include "server/config/cell_config.h"
+#include "server/directory/aside_directory.h"
 
 #include <errno.h>
 #include <fcntl.h>

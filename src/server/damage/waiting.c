@@ -2,7 +2,7 @@
 #include "base/err.h"
 #include "base/os/log.h"
 #include "server/damage/damage.h"
-#include "server/data_directory.h"
+#include "server/directory/data_directory.h"
 #include "server/notify.h"
 #include "server/standby.h"
 

@@ -3,8 +3,8 @@
 #include "base/err.h"
 #include "base/os/clock.h"
 #include "base/os/heap.h"
-#include "front/http/http_answer.h"
-#include "front/http/http_origin.h"
+#include "front/http/answer.h"
+#include "front/http/origin.h"
 #include "server/server_private.h"
 
 #include <errno.h>

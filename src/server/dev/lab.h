@@ -7,8 +7,8 @@
 #ifndef Q_SERVER_DEV_LAB_H
 #define Q_SERVER_DEV_LAB_H
 
-#include "server/dev/dev_layout.h"
 #include "server/dev/lab_board.h"
+#include "server/dev/layout.h"
 
 struct lab;
 

@@ -10,8 +10,8 @@
 #ifndef Q_SERVER_DEV_LAB_BOARD_H
 #define Q_SERVER_DEV_LAB_BOARD_H
 
-#include "base/address.h"
 #include "base/limits.h"
+#include "base/text/address.h"
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -3,8 +3,8 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/os/heap.h"
-#include "cli/text_file.h"
-#include "server/data_directory.h"
+#include "cli/text/text_file.h"
+#include "server/directory/data_directory.h"
 
 #include <errno.h>
 #include <limits.h>

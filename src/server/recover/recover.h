@@ -1,15 +1,15 @@
 /* `quorate recover`: what data directories and reports hold, as one case that can be decided.
  *
  * A report is the JSON that `recover plan -o json` prints. People read its fields; the program
- * reads only "survey", the bytes of node/control/disaster/rescue.h in hexadecimal, and makes
+ * reads only "survey", the bytes of node/control/disaster/recover.h in hexadecimal, and makes
  * everything else anew from them. "plan" is the hash of what came out: whoever applies it must come
  * to the same.
  */
 #ifndef Q_SERVER_RECOVER_RECOVER_H
 #define Q_SERVER_RECOVER_RECOVER_H
 
-#include "cli/cluster_client.h"
-#include "node/control/disaster/rescue.h"
+#include "cli/connect/cluster_client.h"
+#include "node/control/disaster/recover.h"
 
 #include <stdbool.h>
 
@@ -45,7 +45,7 @@ enum cli_exit recover_apply_to(const struct recover_case *all, const char *path)
 /* True when no group needs what `apply` does. */
 bool recover_is_needless(const struct recover_case *all);
 
-/* recover_text.c */
+/* plan_text.c */
 void recover_print_json(const struct recover_case *all, FILE *out);
 void recover_print_table(const struct recover_case *all, FILE *out);
 void recover_print_plain(const struct recover_case *all, FILE *out);

@@ -3,9 +3,9 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "cli/backup/archive/restorable.h"
-#include "cli/backup/rows_file.h"
+#include "cli/backup/format/rows_file.h"
 #include "db/archive/row_page.h"
-#include "server/allocator.h"
+#include "server/memory/allocator.h"
 
 #include <stdlib.h>
 

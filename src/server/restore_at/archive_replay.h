@@ -3,9 +3,9 @@
 #define Q_SERVER_RESTORE_AT_ARCHIVE_REPLAY_H
 
 #include "cli/backup/archive/archive.h"
-#include "cli/cluster_client.h"
-#include "cli/progress.h"
-#include "node/offline/replay.h"
+#include "cli/connect/cluster_client.h"
+#include "cli/text/progress.h"
+#include "node/offline/replay/replay.h"
 #include "server/restore_at/scratch_engine.h"
 #include "server/restore_at/scratch_space.h"
 #include "server/restore_at/source_check.h"

@@ -5,11 +5,11 @@
 #include "cli/backup/archive/bases.h"
 #include "cli/backup/archive/end.h"
 #include "cli/backup/archive/restorable.h"
-#include "cli/backup/backup_folder.h"
-#include "cli/backup/shard_reader.h"
-#include "server/allocator.h"
+#include "cli/backup/folder.h"
+#include "cli/backup/format/shard_reader.h"
+#include "server/memory/allocator.h"
 #include "server/restore_at/fallback.h"
-#include "server/restore_at/root_manifest.h"
+#include "server/restore_at/map_manifest.h"
 #include "server/restore_at/source_report.h"
 
 #define MEMORY_BUDGET ((uint64_t)256 * 1024 * 1024)

@@ -3,7 +3,7 @@
 #ifndef Q_SERVER_RESTORE_AT_RESTORE_AT_H
 #define Q_SERVER_RESTORE_AT_RESTORE_AT_H
 
-#include "cli/backup/restore.h"
+#include "cli/backup/restore/restore.h"
 #include "server/restore_at/source_check.h"
 
 struct restore_at_options {

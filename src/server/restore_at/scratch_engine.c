@@ -3,10 +3,10 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "base/min_max.h"
-#include "server/allocator.h"
+#include "server/memory/allocator.h"
 #include "server/restore_at/scratch_directory.h"
-#include "store/rocks_scratch.h"
-#include "store/rocks_space.h"
+#include "store/rocks/rocks_scratch.h"
+#include "store/rocks/rocks_space.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -18,7 +18,7 @@
 #define TABLE_SIZE_MIN    (32 * MIB)
 #define TABLE_SIZE_MAX    (96 * MIB)
 #define TABLE_SIZE_SHRUNK MIB
-#define FLUSH_PART        4 /* Of the table (store/table.h). */
+#define FLUSH_PART        4 /* Of the table (store/cache/write_cache.h). */
 /* The indexes and filters of small rows take about 1 % of the data. Once they do not fit into the
  * cache, a lookup reads up to three blocks instead of one. */
 #define CACHE_PART     48

@@ -2,8 +2,8 @@
 #ifndef Q_SERVER_RESTORE_AT_SCRATCH_ENGINE_H
 #define Q_SERVER_RESTORE_AT_SCRATCH_ENGINE_H
 
-#include "server/flush_thread.h"
 #include "server/restore_at/scratch_space.h"
+#include "server/threads/flush_thread.h"
 
 struct scratch_engine {
     struct engine *engine;

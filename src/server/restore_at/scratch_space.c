@@ -1,6 +1,6 @@
 #include "server/restore_at/scratch_space.h"
 
-#include "cli/size_text.h"
+#include "cli/text/size_text.h"
 
 #include <sys/statvfs.h>
 

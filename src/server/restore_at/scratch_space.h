@@ -2,7 +2,7 @@
 #ifndef Q_SERVER_RESTORE_AT_SCRATCH_SPACE_H
 #define Q_SERVER_RESTORE_AT_SCRATCH_SPACE_H
 
-#include "cli/cluster_client.h"
+#include "cli/connect/cluster_client.h"
 
 /* A zeroed one has announced nothing. */
 struct scratch_space {

@@ -3,7 +3,7 @@
 #ifndef Q_SERVER_RESTORE_AT_SHARD_ROWS_H
 #define Q_SERVER_RESTORE_AT_SHARD_ROWS_H
 
-#include "cli/backup/rows_file.h"
+#include "cli/backup/format/rows_file.h"
 #include "db/machine/machine.h"
 #include "server/restore_at/matched_ranges.h"
 

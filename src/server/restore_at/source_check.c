@@ -3,11 +3,11 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "cli/backup/archive/bases.h"
-#include "cli/backup/archive/objects.h"
-#include "cli/cluster_client.h"
+#include "cli/backup/archive/format/objects.h"
+#include "cli/connect/cluster_client.h"
 #include "core/hlc/hlc.h"
 #include "db/machine/keys.h"
-#include "node/offline/replay_checksum.h"
+#include "node/offline/replay/checksum.h"
 #include "server/restore_at/shard_rows.h"
 
 #include <inttypes.h>

@@ -4,7 +4,7 @@
 #define Q_SERVER_RESTORE_AT_SOURCE_CHECK_H
 
 #include "cli/backup/archive/archive.h"
-#include "node/offline/replay.h"
+#include "node/offline/replay/replay.h"
 
 struct source_result {
     /* From 0 to 1: the bytes of keys and collections that are unchanged since a match or a base. */

@@ -2,7 +2,7 @@
 #ifndef Q_SERVER_RESTORE_AT_SOURCE_REPORT_H
 #define Q_SERVER_RESTORE_AT_SOURCE_REPORT_H
 
-#include "cli/cluster_client.h"
+#include "cli/connect/cluster_client.h"
 #include "server/restore_at/source_check.h"
 
 /* The field `compared` of the JSON output. The caller owns it. */

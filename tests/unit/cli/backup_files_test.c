@@ -1,8 +1,8 @@
-/* cli/backup/shard_file and cli/backup/manifest: what was written is read, and anything else is
- * refused. */
+/* cli/backup/format/shard_file and cli/backup/format/manifest: what was written is read, and
+ * anything else is refused. */
 #include "base/err.h"
 #include "base/hash.h"
-#include "cli/backup/shard_reader.h"
+#include "cli/backup/format/shard_reader.h"
 #include "harness/temporary_directory.h"
 #include "harness/test.h"
 

@@ -3,7 +3,7 @@
 #define Q_TESTS_UNIT_DB_LINE_H
 
 #include "db/parse.h"
-#include "front/resp/resp_print.h"
+#include "front/resp/print.h"
 #include "unit/db/bench.h"
 
 #define LINE_WORDS_MAX 32

@@ -4,7 +4,7 @@
 
 #include "base/err.h"
 #include "node/control/backup/log_feed.h"
-#include "node/raft/archive_holds.h"
+#include "node/raft/log/archive_holds.h"
 
 int node_log_read(struct control *control, struct log_read *read, struct bytes request)
 {

@@ -2,7 +2,7 @@
 #ifndef Q_TESTS_UNIT_FRONT_FAKE_ASSEMBLY_H
 #define Q_TESTS_UNIT_FRONT_FAKE_ASSEMBLY_H
 
-#include "node/router/assembly.h"
+#include "node/router/gather_memory.h"
 
 enum assembly_verdict assembly_grow(struct router *router,
                                     struct assembly *assembly,

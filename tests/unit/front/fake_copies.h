@@ -2,8 +2,8 @@
 #ifndef Q_TESTS_UNIT_FRONT_FAKE_COPIES_H
 #define Q_TESTS_UNIT_FRONT_FAKE_COPIES_H
 
-#include "node/leaderless/conflicts.h"
-#include "node/leaderless/replica_status.h"
+#include "node/leaderless/inspect/replica_status.h"
+#include "node/leaderless/storage/conflicts.h"
 
 uint64_t node_conflict_total(const struct leaderless_shards *shards)
 {

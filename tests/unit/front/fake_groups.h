@@ -2,16 +2,16 @@
 #ifndef Q_TESTS_UNIT_FRONT_FAKE_GROUPS_H
 #define Q_TESTS_UNIT_FRONT_FAKE_GROUPS_H
 
-#include "compat/common/node/rescue_alone.h"
+#include "compat/common/node/force_single_node.h"
 #include "harness/fake_claims.h"
 #include "harness/fake_peers.h"
 #include "harness/fake_probe.h"
 #include "node/control/health/readiness.h"
 #include "node/control/map/events.h"
-#include "node/control/membership/joining.h"
+#include "node/control/membership/join/joining.h"
 #include "node/control/rebalance/resharding.h"
-#include "node/leaderless/conflicts.h"
-#include "node/leaderless/replica_status.h"
+#include "node/leaderless/inspect/replica_status.h"
+#include "node/leaderless/storage/conflicts.h"
 #include "unit/front/fake_health.h"
 #include "unit/front/fake_node.h" /* First, if somebody includes this one alone. */
 #include "unit/front/fake_replica_view.h"

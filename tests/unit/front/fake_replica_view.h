@@ -3,13 +3,13 @@
 #define Q_TESTS_UNIT_FRONT_FAKE_REPLICA_VIEW_H
 
 #include "node/control/health/placement_view.h"
-#include "node/leaderless/key_copy.h"
-#include "node/leaderless/replica_status.h"
-#include "node/raft/disk_space.h"
-#include "node/raft/replica_view.h"
-#include "node/raft/trace.h"
+#include "node/groups/disk_space.h"
+#include "node/leaderless/inspect/key_copy.h"
+#include "node/leaderless/inspect/replica_status.h"
+#include "node/raft/inspect/replica_view.h"
+#include "node/raft/inspect/trace.h"
 #include "node/router/diagnosis.h"
-#include "node/router/watching.h"
+#include "node/router/read/watch_changes.h"
 
 void node_top_keys(struct router *router, struct top_keys *out)
 {

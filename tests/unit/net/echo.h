@@ -2,12 +2,12 @@
 #ifndef Q_TESTS_UNIT_NET_ECHO_H
 #define Q_TESTS_UNIT_NET_ECHO_H
 
-#include "base/budget.h"
 #include "base/os/buf.h"
 #include "base/os/clock.h"
 #include "base/os/heap.h"
+#include "base/resources/budget.h"
 #include "harness/test.h"
-#include "net/listener.h"
+#include "net/listener/listener.h"
 
 #include <arpa/inet.h>
 #include <fcntl.h>

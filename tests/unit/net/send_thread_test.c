@@ -1,5 +1,5 @@
 /* net/send_thread: connections whose replies another thread writes. */
-#include "net/listener_private.h"
+#include "net/listener/listener_private.h"
 #include "unit/net/echo.h"
 
 #define CLIENT_COUNT ((size_t)20)

@@ -7,7 +7,7 @@
 #include "harness/fault_run.h"
 #include "harness/fault_world.h"
 #include "harness/node_inside.h"
-#include "store/wal_format.h"
+#include "store/wal/format.h"
 
 #include <inttypes.h>
 #include <string.h>

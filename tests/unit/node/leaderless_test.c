@@ -4,9 +4,9 @@
 #include "base/err.h"
 #include "harness/loose_world.h"
 #include "harness/node_inside.h"
+#include "node/leaderless/inspect/replica_status.h"
 #include "node/leaderless/moves/life_driver.h"
 #include "node/leaderless/repair/transfer.h"
-#include "node/leaderless/replica_status.h"
 
 #include <stdio.h>
 

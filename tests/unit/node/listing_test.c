@@ -4,8 +4,8 @@
 #include "base/prng.h"
 #include "harness/loose_world.h"
 #include "harness/node_inside.h"
-#include "node/router/scan_cursor.h"
-#include "node/router/scan_page.h"
+#include "node/router/scan/scan_cursor.h"
+#include "node/router/scan/scan_page.h"
 
 #include <stdio.h>
 

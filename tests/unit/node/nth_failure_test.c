@@ -8,7 +8,7 @@
 #include "harness/node_inside.h"
 #include "harness/rescue_world.h"
 #include "node/control/backup/page_spool.h"
-#include "node/raft/snapshot_message.h"
+#include "node/raft/snapshot/message.h"
 
 #include <string.h>
 
@@ -539,7 +539,8 @@ TEST(no_failing_engine_call_of_a_snapshot_does_harm)
     EXPECT(fail_every(&send, FAILING_ENGINE) > 0);
 }
 
-/* The last of three disks is recovered (node/control/disaster/rescue.h); a second try ends well. */
+/* The last of three disks is recovered (node/control/disaster/recover.h); a second try ends well.
+ */
 TEST(no_failing_disk_call_of_a_recovery_does_harm)
 {
     static struct fault_world f;

@@ -3,8 +3,8 @@
 #include "harness/fake_disk.h"
 #include "harness/node_inside.h"
 #include "harness/root_world.h"
-#include "node/raft/disk_space.h"
-#include "node/raft/snapshot_private.h"
+#include "node/groups/disk_space.h"
+#include "node/raft/snapshot/snapshot_private.h"
 
 #define KEYS       100
 #define VALUE_SIZE ((size_t)20 * 1024)

@@ -1,9 +1,9 @@
-/* `quorate serve` with a Lua whose structures differ from db/script/lua_layouts.h.
+/* `quorate serve` with a Lua whose structures differ from db/script/lua/layouts.h.
  *
  * The linker sends two functions of Lua's API here (--wrap). They can make the API disagree with
  * the fields that the layouts name, which is how the checks see a modified Lua.
  */
-#include "db/script/sandbox.h"
+#include "db/script/lua/sandbox.h"
 #include "harness/child.h"
 #include "harness/test.h"
 #include "server/commands/commands.h"

@@ -5,7 +5,7 @@
 #include "base/prng.h"
 #include "harness/temporary_directory.h"
 #include "harness/test.h"
-#include "server/flush_thread.h"
+#include "server/threads/flush_thread.h"
 #include "store/engine.h"
 #include "store/file.h"
 

@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/os/heap.h"
-#include "cli/backup/archive/chain.h"
+#include "cli/backup/archive/format/chain.h"
 
 #include <inttypes.h>
 #include <stdio.h>

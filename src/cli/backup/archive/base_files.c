@@ -2,8 +2,8 @@
 
 #include "base/err.h"
 #include "cli/backup/archive/bases.h"
-#include "cli/backup/archive/objects.h"
-#include "cli/backup/manifest.h"
+#include "cli/backup/archive/format/objects.h"
+#include "cli/backup/format/manifest.h"
 
 #include <inttypes.h>
 #include <limits.h>

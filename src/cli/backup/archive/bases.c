@@ -1,9 +1,9 @@
 #include "cli/backup/archive/bases.h"
 
 #include "base/err.h"
-#include "cli/backup/archive/objects.h"
-#include "cli/backup/backup_folder.h"
-#include "cli/backup/manifest.h"
+#include "cli/backup/archive/format/objects.h"
+#include "cli/backup/folder.h"
+#include "cli/backup/format/manifest.h"
 
 static const struct catalog_base *find_base(const struct catalog *catalog, const char *folder)
 {

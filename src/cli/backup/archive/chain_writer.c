@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "base/err.h"
-#include "cli/backup/archive/chain.h"
+#include "cli/backup/archive/format/chain.h"
 
 #include <stdio.h>
 

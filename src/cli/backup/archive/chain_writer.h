@@ -5,8 +5,8 @@
 #ifndef Q_CLI_BACKUP_ARCHIVE_CHAIN_WRITER_H
 #define Q_CLI_BACKUP_ARCHIVE_CHAIN_WRITER_H
 
-#include "cli/backup/archive/link.h"
-#include "cli/backup/archive/objects.h"
+#include "cli/backup/archive/format/objects.h"
+#include "cli/backup/archive/format/segment_header.h"
 
 /* Zeroed at first. The owner frees `pending`. */
 struct chain_writer {

@@ -5,10 +5,10 @@
 #include "base/err.h"
 #include "base/min_max.h"
 #include "base/os/heap.h"
-#include "cli/backup/archive/chain.h"
-#include "cli/backup/archive/link.h"
+#include "cli/backup/archive/format/chain.h"
+#include "cli/backup/archive/format/segment.h"
+#include "cli/backup/archive/format/segment_header.h"
 #include "cli/backup/archive/read_ahead.h"
-#include "cli/backup/archive/segment.h"
 
 #include <stdio.h>
 

@@ -2,8 +2,8 @@
 
 #include "base/err.h"
 #include "base/os/clock.h"
-#include "cli/backup/archive/chain.h"
-#include "cli/cluster_client.h"
+#include "cli/backup/archive/format/chain.h"
+#include "cli/connect/cluster_client.h"
 
 #include <poll.h>
 

@@ -3,7 +3,7 @@
 #define Q_CLI_BACKUP_ARCHIVE_INSPECT_H
 
 #include "cli/backup/archive/archive.h"
-#include "cli/cluster_client.h"
+#include "cli/connect/cluster_client.h"
 
 /* Prints the times that can be restored, the gaps, the bases, and each flush and drop. */
 enum cli_exit archive_list(const struct cluster_client *client, struct archive *archive);

@@ -2,8 +2,8 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "cli/backup/archive/end.h"
+#include "cli/backup/archive/format/objects.h"
 #include "cli/backup/archive/inspect.h"
-#include "cli/backup/archive/objects.h"
 #include "cli/backup/archive/retention_store.h"
 
 #include <inttypes.h>

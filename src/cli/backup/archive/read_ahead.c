@@ -4,7 +4,7 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "base/os/thread.h"
-#include "cli/backup/archive/objects.h"
+#include "cli/backup/archive/format/objects.h"
 
 #define FETCHES_MAX 8
 /* From this size on, a transfer takes longer than a request's latency. */

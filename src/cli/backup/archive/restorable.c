@@ -3,9 +3,9 @@
 #include "base/err.h"
 #include "base/min_max.h"
 #include "cli/backup/archive/bases.h"
-#include "cli/backup/archive/objects.h"
-#include "cli/backup/manifest.h"
-#include "cli/cluster_client.h"
+#include "cli/backup/archive/format/objects.h"
+#include "cli/backup/format/manifest.h"
+#include "cli/connect/cluster_client.h"
 
 json_t *archive_base_rows(const json_t *manifest, keyspace_id keyspace)
 {

@@ -7,7 +7,7 @@
 #ifndef Q_CLI_BACKUP_ARCHIVE_RETENTION_H
 #define Q_CLI_BACKUP_ARCHIVE_RETENTION_H
 
-#include "cli/backup/archive/catalog.h"
+#include "cli/backup/archive/format/catalog.h"
 
 #define RETENTION_DEFAULT_MS (UINT64_C(7) * 24 * 3600 * 1000)
 #define RETENTION_GRACE_MS   (UINT64_C(24) * 3600 * 1000)

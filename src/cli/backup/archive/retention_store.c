@@ -1,7 +1,7 @@
 #include "cli/backup/archive/retention_store.h"
 
 #include "base/err.h"
-#include "cli/backup/archive/objects.h"
+#include "cli/backup/archive/format/objects.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,10 +1,10 @@
 /* `quorate backup DEST --retire`. DEST may also be the name that the cluster has for an archive, so
  * that one whose destination is gone can be retired. */
 #include "base/err.h"
-#include "cli/backup/archive/archiver.h"
-#include "cli/backup/archive/objects.h"
-#include "cli/backup/log_client.h"
-#include "cli/backup/manifest.h"
+#include "cli/backup/archive/archiver/archiver.h"
+#include "cli/backup/archive/archiver/log_client.h"
+#include "cli/backup/archive/format/objects.h"
+#include "cli/backup/format/manifest.h"
 
 #include <inttypes.h>
 

@@ -3,10 +3,10 @@
 #include "base/err.h"
 #include "cli/backup/archive/base_files.h"
 #include "cli/backup/archive/bases.h"
+#include "cli/backup/archive/format/objects.h"
 #include "cli/backup/archive/inspect.h"
-#include "cli/backup/archive/objects.h"
-#include "cli/backup/manifest.h"
-#include "cli/plural.h"
+#include "cli/backup/format/manifest.h"
+#include "cli/text/plural.h"
 
 #include <inttypes.h>
 

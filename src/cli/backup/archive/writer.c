@@ -4,7 +4,7 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "cli/backup/archive/bases.h"
-#include "cli/backup/archive/chain.h"
+#include "cli/backup/archive/format/chain.h"
 
 #include <inttypes.h>
 #include <stdio.h>

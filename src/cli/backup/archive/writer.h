@@ -5,7 +5,7 @@
 #define Q_CLI_BACKUP_ARCHIVE_WRITER_H
 
 #include "cli/backup/archive/chain_writer.h"
-#include "cli/backup/archive/segment.h"
+#include "cli/backup/archive/format/segment.h"
 
 struct archive_writer {
     struct archive *archive; /* Owned. Changes to its catalog are part of the next commit. */

@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "base/cursor.h"
 #include "base/os/heap.h"
-#include "base/text.h"
+#include "base/text/text.h"
 
 #include <sodium.h>
 

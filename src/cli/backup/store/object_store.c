@@ -3,10 +3,10 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/os/heap.h"
-#include "base/utf8.h"
+#include "base/text/utf8.h"
 #include "cli/backup/store/directory.h"
 #include "cli/backup/store/s3.h"
-#include "cli/text_file.h"
+#include "cli/text/text_file.h"
 
 #include <sodium.h>
 #include <stdarg.h>

@@ -1,8 +1,8 @@
 #include "cli/backup/store/s3_config.h"
 
 #include "base/cursor.h"
-#include "base/setting_line.h"
-#include "cli/text_file.h"
+#include "base/text/setting_line.h"
+#include "cli/text/text_file.h"
 
 #include <errno.h>
 #include <stdarg.h>

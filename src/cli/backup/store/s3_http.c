@@ -2,9 +2,9 @@
 
 #include "base/check.h"
 #include "base/os/clock.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "cli/backup/store/s3_signature.h"
-#include "cli/curl_library.h"
+#include "cli/connect/curl_library.h"
 
 #include <inttypes.h>
 #include <sodium.h>

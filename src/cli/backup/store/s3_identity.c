@@ -3,10 +3,10 @@
 #include "base/err.h"
 #include "base/os/clock.h"
 #include "base/os/heap.h"
-#include "base/text.h"
+#include "base/text/text.h"
 #include "cli/backup/store/s3.h"
-#include "cli/curl_library.h"
-#include "cli/text_file.h"
+#include "cli/connect/curl_library.h"
+#include "cli/text/text_file.h"
 
 #include <pthread.h>
 #include <sodium.h>

@@ -15,7 +15,7 @@
 #include "base/os/heap.h"
 #include "base/os/thread.h"
 #include "cli/backup/store/s3.h"
-#include "cli/text_file.h"
+#include "cli/text/text_file.h"
 
 #include <errno.h>
 #include <jansson.h>

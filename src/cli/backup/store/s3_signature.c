@@ -1,8 +1,8 @@
 #include "cli/backup/store/s3_signature.h"
 
-#include "base/base64.h"
 #include "base/check.h"
 #include "base/os/clock.h"
+#include "base/text/base64.h"
 
 #include <openssl/hmac.h>
 #include <sodium.h>

@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "base/os/heap.h"
-#include "base/text.h"
+#include "base/text/text.h"
 
 #include <ctype.h>
 #include <expat.h>

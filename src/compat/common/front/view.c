@@ -1,11 +1,11 @@
 #include "compat/common/front/view.h"
 
 #include "base/check.h"
-#include "compat/common/node/leaver.h"
+#include "compat/common/node/eviction_check.h"
 #include "compat/common/node/map_rebuild.h"
 #include "node/control/health/local_status.h"
-#include "node/control/health/routing.h"
-#include "node/control/membership/claims.h"
+#include "node/control/health/routing_hints.h"
+#include "node/control/membership/split_brain.h"
 #include "node/node_status.h"
 
 #include <stdio.h>

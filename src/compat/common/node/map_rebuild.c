@@ -12,10 +12,10 @@
 #include "node/context/whole_file.h"
 #include "node/control/lifecycle/lifecycle.h"
 #include "node/control/map/map_exchange.h"
-#include "node/control/map/root.h"
+#include "node/control/map/map_group.h"
 #include "node/control/state.h"
+#include "node/groups/groups.h"
 #include "node/links/peers.h"
-#include "node/raft/groups.h"
 #include "node/raft/replica.h"
 
 #include <stdio.h>

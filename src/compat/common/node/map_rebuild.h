@@ -1,7 +1,7 @@
 /* Rebuilds the cluster map when nodes that restarted empty have left a Raft group without a
  * majority (node_options.rebuilds_map). Decision 0048 has the safety argument.
  *
- *   roll call   every member has answered, intact or empty (compat/common/node/roll_call.h)
+ *   roll call   every member has answered, intact or empty (compat/common/node/member_probe.h)
  *   promise     each survivor stores the set of lost members for its map version. Until it has a
  *               newer map it ignores them, and its Raft groups stand still. Promises spread with
  *               probes and answers, and only grow.
@@ -15,7 +15,7 @@
 #ifndef Q_COMPAT_COMMON_NODE_MAP_REBUILD_H
 #define Q_COMPAT_COMMON_NODE_MAP_REBUILD_H
 
-#include "compat/common/node/roll_call.h"
+#include "compat/common/node/member_probe.h"
 #include "node/control/membership/policy.h"
 
 #define MAP_REBUILD_PATH     "fenced"

@@ -7,7 +7,7 @@
 struct policy_state {
     struct map_rebuild *map_rebuild; /* Owned. */
     struct own_asking *own_asking;   /* Owned; NULL = the cluster never lacked options.own here. */
-    struct list seatings;            /* Those under way (seating.h). */
+    struct list seatings;            /* Those under way (manual_placement.h). */
     bool has_compared_layout;        /* That of options.own with the stored one. */
 };
 

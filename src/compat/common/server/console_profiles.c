@@ -1,12 +1,12 @@
 #include "compat/common/server/console_profiles.h"
 
-#include "base/address.h"
+#include "base/text/address.h"
 #include "compat/common/front/view.h"
-#include "compat/common/node/seating.h"
+#include "compat/common/node/manual_placement.h"
 #include "compat/ring/front/ring.h"
-#include "front/http/console/console_profile.h"
+#include "front/http/console/profile.h"
 #include "node/context/options.h"
-#include "server/dev/dev_child.h"
+#include "server/dev/child.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -5,7 +5,7 @@
  * `--profile NAME` changes where the settings come from, never what a setting means: what the old
  * command line says (or its environment) becomes the defaults of `cluster`, `peer` and so on, so a
  * flag still wins, --print-config shows all of it, and everything behind struct config is as ever.
- * What is new is one door, where the profile's dialect is spoken (front/http/http_dialect.h).
+ * What is new is one door, where the profile's dialect is spoken (front/http/dialect.h).
  *
  * An older system had neither TLS nor passwords, and its clients have none to give. So a profile
  * counts as --insecure, for its own port and the peer port alone, and says so at the start. Redis
@@ -14,7 +14,7 @@
 #ifndef Q_COMPAT_COMMON_SERVER_PROFILE_H
 #define Q_COMPAT_COMMON_SERVER_PROFILE_H
 
-#include "front/session.h"
+#include "front/session/session.h"
 #include "net/address.h"
 #include "node/node_status.h"
 #include "server/config/options.h"

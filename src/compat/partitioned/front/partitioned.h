@@ -8,14 +8,14 @@
  * docs/reference/dialects.md has the whole contract. A partition is a shard of a leaderless
  * keyspace of the dialect's own, its id the shard's label, or its index in a keyspace placed by
  * mod; which replicas a shard has is said here (dialects/partitioning) and done by
- * compat/common/node/seating. `causal_payload` is a token of the engine.
+ * compat/common/node/manual_placement. `causal_payload` is a token of the engine.
  */
 #ifndef Q_COMPAT_PARTITIONED_FRONT_PARTITIONED_H
 #define Q_COMPAT_PARTITIONED_FRONT_PARTITIONED_H
 
 #include "compat/partitioned/front/partitioning.h"
 #include "front/http/form.h"
-#include "front/http/http_session.h"
+#include "front/http/session.h"
 
 #define PARTITIONED_KEY_MAX   250
 #define PARTITIONED_VALUE_MAX ((size_t)1536 * 1024)

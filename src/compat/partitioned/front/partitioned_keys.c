@@ -20,10 +20,10 @@
 #include "compat/common/front/view.h"
 #include "compat/partitioned/front/partitioned.h"
 #include "db/reply.h"
-#include "front/http/http_answer.h"
+#include "front/http/answer.h"
 #include "front/http/json_text.h"
 #include "node/context/causal.h"
-#include "node/control/membership/claims.h"
+#include "node/control/membership/split_brain.h"
 #include "node/leaderless/rounds/retry.h"
 
 #define ALL_MS    800 /* For a request. */

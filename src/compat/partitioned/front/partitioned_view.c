@@ -5,11 +5,11 @@
  *   add     invite it -> give it a seat, maybe in a new partition
  *   remove  take it out of its partition -> dissolve one, if there are too many now
  *
- * Each arrow is a wish to compat/common/node/seating, which ends when the replicas are where
- * they are to be and have what they are to have; so the client, who gets its answer then, finds all
- * keys moved. A node leaves its partition before others move: it may be dead already, and no
- * reshard is possible while a replica is silent. For one that was alone, and dead when it was named
- * (compat/common/node/leaver.h), this node stands in with an empty partition.
+ * Each arrow is a wish to compat/common/node/manual_placement, which ends when the replicas are
+ * where they are to be and have what they are to have; so the client, who gets its answer then,
+ * finds all keys moved. A node leaves its partition before others move: it may be dead already, and
+ * no reshard is possible while a replica is silent. For one that was alone, and dead when it was
+ * named (compat/common/node/eviction_check.h), this node stands in with an empty partition.
  *
  * The change belongs to the front, not to the connection: it goes on when the client has left, and
  * when the answer had to be that it takes longer.
@@ -18,11 +18,11 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "compat/common/front/view.h"
-#include "compat/common/node/leaver.h"
-#include "compat/common/node/rescue_alone.h"
+#include "compat/common/node/eviction_check.h"
+#include "compat/common/node/force_single_node.h"
 #include "compat/partitioned/front/partitioned.h"
-#include "front/going_alone.h"
-#include "front/http/http_answer.h"
+#include "front/force_single_node.h"
+#include "front/http/answer.h"
 #include "node/control/health/local_status.h"
 
 #include <stdio.h>

@@ -16,7 +16,7 @@
 #ifndef Q_COMPAT_PARTITIONED_FRONT_PARTITIONING_H
 #define Q_COMPAT_PARTITIONED_FRONT_PARTITIONING_H
 
-#include "compat/common/node/seating.h"
+#include "compat/common/node/manual_placement.h"
 
 #define PARTITION_SIZE_MAX CLUSTER_REPLICAS_MAX
 #define PARTITIONS_MAX     SEATING_SHARDS_MAX

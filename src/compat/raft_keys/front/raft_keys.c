@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "base/os/heap.h"
 #include "db/reply.h"
-#include "front/http/http_answer.h"
+#include "front/http/answer.h"
 #include "front/http/json_text.h"
 #include "node/control/health/local_status.h"
 #include "wire/frame.h"

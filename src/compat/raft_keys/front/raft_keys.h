@@ -11,7 +11,7 @@
 #ifndef Q_COMPAT_RAFT_KEYS_FRONT_RAFT_KEYS_H
 #define Q_COMPAT_RAFT_KEYS_FRONT_RAFT_KEYS_H
 
-#include "front/http/http_dialect.h"
+#include "front/http/dialect.h"
 
 /* How long a request may wait for a majority before it is answered 503. */
 #define RAFT_KEYS_TIMEOUT_MS 2000

@@ -2,7 +2,7 @@
 #ifndef Q_COMPAT_REPLICAS_CLI_REPLICAS_BENCH_H
 #define Q_COMPAT_REPLICAS_CLI_REPLICAS_BENCH_H
 
-#include "cli/output.h"
+#include "cli/text/output.h"
 #include "compat/replicas/cli/replicas_client.h"
 
 /* Runs them on a server without keys, and prints a table with the older figures beside ours. Both

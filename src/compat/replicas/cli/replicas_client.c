@@ -1,7 +1,7 @@
 #include "compat/replicas/cli/replicas_client.h"
 
 #include "base/err.h"
-#include "cli/http_client.h"
+#include "cli/connect/http_client.h"
 
 #include <stdio.h>
 

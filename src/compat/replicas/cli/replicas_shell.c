@@ -3,8 +3,8 @@
 #include "base/os/buf.h"
 #include "base/os/clock.h"
 #include "base/os/heap.h"
-#include "cli/terminal.h"
-#include "cli/text_file.h"
+#include "cli/text/terminal.h"
+#include "cli/text/text_file.h"
 
 #include <string.h>
 

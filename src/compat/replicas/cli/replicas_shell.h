@@ -2,7 +2,7 @@
 #ifndef Q_COMPAT_REPLICAS_CLI_REPLICAS_SHELL_H
 #define Q_COMPAT_REPLICAS_CLI_REPLICAS_SHELL_H
 
-#include "cli/output.h"
+#include "cli/text/output.h"
 #include "compat/replicas/cli/replicas_client.h"
 
 #include <stdbool.h>

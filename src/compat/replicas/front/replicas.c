@@ -1,7 +1,7 @@
 #include "compat/replicas/front/replicas.h"
 
 #include "base/check.h"
-#include "front/http/http_answer.h"
+#include "front/http/answer.h"
 #include "front/http/json_text.h"
 
 #include <stddef.h>

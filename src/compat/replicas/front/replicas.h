@@ -23,7 +23,7 @@
 
 #include "base/limits.h"
 #include "base/os/buf.h"
-#include "front/http/http_dialect.h"
+#include "front/http/dialect.h"
 
 #include <stdbool.h>
 #include <stdint.h>

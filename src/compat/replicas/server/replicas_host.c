@@ -4,8 +4,8 @@
 #include "base/os/clock.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
-#include "cli/http_client.h"
-#include "cli/resp_connection.h"
+#include "cli/connect/http_client.h"
+#include "cli/connect/resp_connection.h"
 #include "server/program.h"
 
 #include <poll.h>

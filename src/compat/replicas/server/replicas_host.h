@@ -3,7 +3,7 @@
 #define Q_COMPAT_REPLICAS_SERVER_REPLICAS_HOST_H
 
 #include "compat/replicas/front/manager/manager.h"
-#include "server/dev/dev_child.h"
+#include "server/dev/child.h"
 
 #include <pthread.h>
 

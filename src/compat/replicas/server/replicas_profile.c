@@ -11,9 +11,9 @@
 #include "base/os/log.h"
 #include "compat/common/server/profile.h"
 #include "compat/replicas/server/replicas_server.h"
-#include "server/cgroup.h"
 #include "server/config/config.h"
 #include "server/config/options_private.h"
+#include "server/memory/cgroup.h"
 #include "server/probe.h"
 
 #include <stdio.h>

@@ -3,9 +3,9 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/os/clock.h"
-#include "base/setting_line.h"
-#include "cli/socket.h"
-#include "cli/text_file.h"
+#include "base/text/setting_line.h"
+#include "cli/connect/socket.h"
+#include "cli/text/text_file.h"
 
 #include <errno.h>
 #include <inttypes.h>

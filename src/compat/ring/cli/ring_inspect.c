@@ -1,7 +1,7 @@
 /* What the servers of a ring hold, side by side. */
 #include "base/err.h"
 #include "base/os/heap.h"
-#include "cli/terminal.h"
+#include "cli/text/terminal.h"
 #include "compat/ring/cli/ring_shell.h"
 
 #include <inttypes.h>

@@ -1,8 +1,8 @@
 #include "compat/ring/cli/ring_shell.h"
 
 #include "base/err.h"
-#include "cli/terminal.h"
-#include "cli/text_file.h"
+#include "cli/text/terminal.h"
+#include "cli/text/text_file.h"
 
 #define WORDS_MAX 5 /* One more than any command has. */
 

@@ -2,7 +2,7 @@
 #ifndef Q_COMPAT_RING_CLI_RING_SHELL_H
 #define Q_COMPAT_RING_CLI_RING_SHELL_H
 
-#include "cli/output.h"
+#include "cli/text/output.h"
 #include "compat/ring/cli/ring_client.h"
 
 /* Reads commands until `exit` or the end of `in`, and asks the first server that answers:

@@ -6,8 +6,8 @@
 #include "compat/ring/front/ring_record.h"
 #include "compat/ring/front/ring_session.h"
 #include "front/acl/directory.h"
-#include "node/control/membership/claims.h"
 #include "node/control/membership/membership.h"
+#include "node/control/membership/split_brain.h"
 #include "node/node_status.h"
 
 #include <stdio.h>

@@ -4,9 +4,9 @@
  * they are read here alone; for resendHints from all replicas, and the engine gives a replica that
  * answers with less than the others what it lacks before the read returns.
  */
-#include "base/base64.h"
 #include "base/err.h"
 #include "base/os/heap.h"
+#include "base/text/base64.h"
 #include "compat/ring/front/ring.h"
 #include "compat/ring/front/ring_record.h"
 #include "compat/ring/front/ring_session.h"

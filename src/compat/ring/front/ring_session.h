@@ -12,7 +12,7 @@
 #include "compat/ring/front/ring.h"
 #include "compat/ring/wire/thrift.h"
 #include "db/reply.h"
-#include "front/session_private.h"
+#include "front/session/session_private.h"
 #include "node/leaderless/rounds/retry.h"
 
 struct ring_session;

@@ -5,11 +5,11 @@
 #include "base/os/heap.h"
 #include "compat/common/front/view.h"
 #include "db/reply.h"
-#include "front/http/http_answer.h"
+#include "front/http/answer.h"
 #include "front/http/json_text.h"
 #include "node/context/causal.h"
 #include "node/control/health/local_status.h"
-#include "node/control/membership/claims.h"
+#include "node/control/membership/split_brain.h"
 #include "node/leaderless/rounds/retry.h"
 
 #include <stdio.h>

@@ -8,10 +8,10 @@
 #ifndef Q_COMPAT_SHARDED_FRONT_SHARDED_H
 #define Q_COMPAT_SHARDED_FRONT_SHARDED_H
 
+#include "compat/common/node/manual_placement.h"
 #include "compat/common/node/own_keyspace.h"
-#include "compat/common/node/seating.h"
-#include "front/http/http_session.h"
 #include "front/http/json_scan.h"
+#include "front/http/session.h"
 
 #include <jansson.h>
 
@@ -26,7 +26,7 @@
 /* A member that was not heard for so long is not in the view, as a node has it. */
 #define SHARDED_SILENT_MS 4000
 
-/* What answers have, and the older words (sharded_older.c) look for. */
+/* What answers have, and the older words (sharded_legacy.c) look for. */
 #define SHARDED_METADATA "causal-metadata"
 #define SHARDED_NO_KEY   "Key does not exist"
 #define SHARDED_TOO_FEW  "Not enough nodes to provide fault tolerance with requested shard count"
@@ -72,7 +72,7 @@ int sharded_plan_member(const struct node *node,
                         struct seating *seating);
 int sharded_plan_reshard(const struct node *node, int64_t shard_count, struct seating *seating);
 
-/* sharded_older.c: the path of today for an older one, appended; false when it is none. */
+/* sharded_legacy.c: the path of today for an older one, appended; false when it is none. */
 bool sharded_older_path(struct bytes path, struct buf *out_path);
 /* Puts an answer of today to the method into the older words. Returns its status. */
 int sharded_older_answer(enum http_method method, int status, json_t *json);

@@ -1,16 +1,16 @@
 /* Changes of the view and of the shards, from the request to the answer: it comes when the replicas
- * are where they are to be, and the other nodes know it (compat/common/node/seating.h). What is
- * to be where is decided in sharded_plan.c. */
+ * are where they are to be, and the other nodes know it (compat/common/node/manual_placement.h).
+ * What is to be where is decided in sharded_plan.c. */
 #include "base/check.h"
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "compat/common/front/view.h"
-#include "compat/common/node/leaver.h"
-#include "compat/common/node/rescue_alone.h"
+#include "compat/common/node/eviction_check.h"
+#include "compat/common/node/force_single_node.h"
 #include "compat/common/node/reservation.h"
 #include "compat/sharded/front/sharded.h"
-#include "front/going_alone.h"
-#include "front/http/http_answer.h"
+#include "front/force_single_node.h"
+#include "front/http/answer.h"
 #include "node/control/health/local_status.h"
 
 #include <stdio.h>

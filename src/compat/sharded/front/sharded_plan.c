@@ -1,5 +1,5 @@
 /* Who is to be in which shard after a change, given who is alive: the plans of
- * compat/common/node/seating.h.
+ * compat/common/node/manual_placement.h.
  *
  * A shard cannot lose a member or be resharded while a replica is silent, nor gain one while most
  * are. The two requests that restore fault tolerance, reshard and add-member, therefore first evict
@@ -10,7 +10,7 @@
  */
 #include "base/err.h"
 #include "compat/common/front/view.h"
-#include "compat/common/node/leaver.h"
+#include "compat/common/node/eviction_check.h"
 #include "compat/common/node/reservation.h"
 #include "compat/sharded/front/sharded.h"
 #include "node/control/health/local_status.h"

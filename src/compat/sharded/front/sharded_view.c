@@ -4,7 +4,7 @@
 #include "compat/sharded/front/sharded.h"
 #include "db/reply.h"
 #include "front/acl/http_access.h"
-#include "front/http/http_answer.h"
+#include "front/http/answer.h"
 #include "node/control/health/reachability.h"
 #include "node/control/health/readiness.h"
 

@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/mark.h"
-#include "core/cluster/boot/complaints.h"
+#include "core/cluster/boot/boot_errors.h"
 #include "core/cluster/boot/hello.h"
 #include "core/cluster/text.h"
 

@@ -1,10 +1,10 @@
 #include "front/http/admin/outdated_backup.h"
 
-#include "base/glob.h"
+#include "base/text/glob.h"
 #include "db/reply.h"
 #include "db/script/function_store.h"
-#include "front/http/http_answer.h"
-#include "front/metrics.h"
+#include "front/http/answer.h"
+#include "front/stats/metrics.h"
 #include "node/links/upgrade.h"
 #include "node/router/keyspaces.h"
 

@@ -23,7 +23,7 @@ struct console_file {
 /* All zero: there is no console. */
 struct front_console {
     const struct console_file *files; /* Static. Ends with one whose path is NULL. */
-    /* doctor_examine of cli/admin/doctor.h. */
+    /* doctor_examine of cli/admin/doctor/doctor.h. */
     struct json_t *(*doctor)(struct json_t *status, const char *metrics, bool is_open);
     /* The lab of `quorate dev`, on 127.0.0.1; 0 under a plain `quorate serve`. */
     uint16_t lab_port;

@@ -2,7 +2,7 @@
 
 #include "front/acl/directory.h"
 #include "front/acl/selectors.h"
-#include "front/http/http_answer.h"
+#include "front/http/answer.h"
 #include "front/http/json_text.h"
 
 /* An entry may hold data of any type, so its reader needs the command that reads each. */

@@ -2,8 +2,8 @@
 #ifndef Q_FRONT_HTTP_CONSOLE_LOG_ENTRY_H
 #define Q_FRONT_HTTP_CONSOLE_LOG_ENTRY_H
 
-#include "front/session.h"
-#include "node/raft/entry_view.h"
+#include "front/session/session.h"
+#include "node/raft/inspect/entry_view.h"
 
 #include <jansson.h>
 

@@ -1,7 +1,7 @@
 #include "front/http/keys/command_filter.h"
 
 #include "base/os/heap.h"
-#include "front/resp/resp_options.h"
+#include "front/resp/options.h"
 
 /* XREAD and XREADGROUP block only with BLOCK. Any word that is not known here might be that. */
 static bool reads_streams_at_once(const struct call *call)

@@ -1,4 +1,4 @@
-/* Which Redis commands may be sent as JSON (http_commands.h).
+/* Which Redis commands may be sent as JSON (commands.h).
  *
  * Their session ends with the request, so nothing may wait for another client, or set or read the
  * state of a connection. Permissions are not checked here: the session does that.

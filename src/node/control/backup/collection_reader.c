@@ -5,7 +5,7 @@
 #include "base/os/heap.h"
 #include "db/collection/leaf_list.h"
 #include "db/collection/rows.h"
-#include "db/types/field_expiry.h"
+#include "db/types/hash/field_expiry.h"
 #include "db/types/type.h"
 #include "node/control/backup/page_spool.h"
 

@@ -7,7 +7,7 @@
 #include "node/control/backup/log_feed_page.h"
 #include "node/control/state.h"
 #include "node/links/cluster_clock.h"
-#include "node/raft/log_sender.h"
+#include "node/raft/log/log_sender.h"
 
 /* A read begins no further scan after so long. */
 #define SCANNING_MS 500

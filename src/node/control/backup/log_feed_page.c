@@ -4,9 +4,9 @@
 #include "db/map_buf.h"
 #include "node/context/context.h"
 #include "node/control/state.h"
+#include "node/groups/groups.h"
 #include "node/links/upgrade.h"
-#include "node/raft/groups.h"
-#include "node/raft/log_tails.h"
+#include "node/raft/log/log_tails.h"
 
 /* A page with more from disk gets nothing from memory: an entry can have 36 MiB, and archivers
  * refuse an answer above 64 MiB. */

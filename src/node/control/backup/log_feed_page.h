@@ -3,7 +3,7 @@
 #define Q_NODE_CONTROL_BACKUP_LOG_FEED_PAGE_H
 
 #include "node/control/backup/term_check.h"
-#include "store/wal_history.h"
+#include "store/wal/history.h"
 
 /* One group of a read. */
 struct feed_item {

@@ -5,8 +5,8 @@
 #include "node/context/context.h"
 #include "node/control/membership/epoch_fence.h"
 #include "node/control/state.h"
+#include "node/groups/groups.h"
 #include "node/links/peers.h"
-#include "node/raft/groups.h"
 
 #define ITEM_SIZE 12
 

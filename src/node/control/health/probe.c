@@ -6,7 +6,7 @@
 #include "node/control/health/availability.h"
 #include "node/control/health/reachability.h"
 #include "node/control/state.h"
-#include "node/router/requests.h"
+#include "node/router/request/requests.h"
 
 /* A probe uses at most one in so many of the requests that may be in flight. */
 #define WINDOW_SHARE 4

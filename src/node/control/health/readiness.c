@@ -6,9 +6,9 @@
 #include "node/control/health/local_status.h"
 #include "node/control/health/private.h"
 #include "node/control/state.h"
+#include "node/groups/groups.h"
 #include "node/leaderless/moves/successor.h"
 #include "node/leaderless/shards.h"
-#include "node/raft/groups.h"
 #include "node/raft/replica.h"
 
 #include <stdio.h>

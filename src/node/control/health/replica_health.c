@@ -7,8 +7,8 @@
 #include "node/control/state.h"
 #include "node/links/peers.h"
 #include "node/links/upgrade.h"
-#include "node/raft/group_status.h"
-#include "node/raft/snapshot_status.h"
+#include "node/raft/inspect/group_status.h"
+#include "node/raft/snapshot/status.h"
 
 #include <stdlib.h>
 

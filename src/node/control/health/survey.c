@@ -5,12 +5,12 @@
 #include "db/machine/keys.h"
 #include "node/context/context.h"
 #include "node/control/state.h"
+#include "node/groups/disk_space.h"
+#include "node/groups/groups.h"
 #include "node/leaderless/shards.h"
 #include "node/links/peer_health.h"
-#include "node/raft/disk_space.h"
 #include "node/raft/follower_lag.h"
-#include "node/raft/groups.h"
-#include "node/raft/snapshot_status.h"
+#include "node/raft/snapshot/status.h"
 
 #include <stdlib.h>
 

@@ -42,7 +42,7 @@ void groups_begin_anew(struct control *control, struct replica *replica, raft_te
 void retire_tick(struct control *control);
 uint64_t retire_deadline(const struct control *control);
 
-/* recovery.c */
+/* startup.c */
 int recovery_open_log(struct control *control,
                       struct recovery **out,
                       char *error,
@@ -53,7 +53,7 @@ int recovery_expect_nothing(const struct recovery *recovery, char *error, size_t
 struct recovery *recovery_empty(void);
 void recovery_free(struct recovery *recovery);
 
-/* compaction.c */
+/* log_compaction.c */
 void compaction_tick(struct control *control);
 uint64_t compaction_deadline(const struct control *control);
 /* Cuts the logs toward a limit that the memory ledger has lowered. No shard waits for that. */

@@ -4,8 +4,8 @@
 
 #include "node/control/lifecycle/lifecycle.h"
 #include "node/control/lifecycle/replica_drop.h"
-#include "node/raft/log_tails.h"
-#include "node/raft/retention.h"
+#include "node/raft/log/log_tails.h"
+#include "node/raft/log/retention.h"
 
 /* Ends the message of a start that fails on the contents of the data directory. */
 #define START_ADVICE                                                                               \
@@ -56,7 +56,7 @@ void retire_remember(struct control *control, group_id group, const struct group
 int retire_find_rows(struct control *control, char *error, size_t error_size);
 void retire_deinit(struct control *control);
 
-/* recovery.c */
+/* startup.c */
 /* Starts a group's replica from engine and log, and adds it. */
 int recovery_start_replica(struct control *control,
                            group_id group,

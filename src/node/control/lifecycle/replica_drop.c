@@ -5,12 +5,12 @@
 #include "node/context/context.h"
 #include "node/control/lifecycle/private.h"
 #include "node/control/rebalance/demotion.h"
-#include "node/control/rebalance/placing.h"
+#include "node/control/rebalance/reconfiguration.h"
 #include "node/control/state.h"
+#include "node/groups/disk_admission.h"
+#include "node/groups/disk_space.h"
+#include "node/groups/groups.h"
 #include "node/links/peers.h"
-#include "node/raft/disk_intake.h"
-#include "node/raft/disk_space.h"
-#include "node/raft/groups.h"
 
 #define TICK_MS 250
 /* A shard that grants no drop within so many of the longest election timeouts makes way. */

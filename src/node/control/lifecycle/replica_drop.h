@@ -1,8 +1,9 @@
 /* Drops a stale Raft replica whose disk has no room to catch up beside it (decision 0162).
  *
- * A stuck node (node/raft/disk_intake.h) asks the leader of one blocked shard at a time. The leader
- * makes the replica a learner, and then grants the drop (control/rebalance/demotion.h). The replica
- * is retired, which keeps its term, its vote and the end of its log, and starts again empty.
+ * A stuck node (node/groups/disk_admission.h) asks the leader of one blocked shard at a time. The
+ * leader makes the replica a learner, and then grants the drop (control/rebalance/demotion.h). The
+ * replica is retired, which keeps its term, its vote and the end of its log, and starts again
+ * empty.
  *
  * A blocked replica cannot log the change that demotes it, and a grant can arrive late. So the
  * grant names a committed entry after that change. A replica that has never held that entry has

@@ -14,7 +14,8 @@
  *
  * Of a group that is gone from the cluster nothing is kept.
  *
- * If an archive lacks the replica's entries, the RESET or FORGET comes later (raft/log_tails.h).
+ * If an archive lacks the replica's entries, the RESET or FORGET comes later
+ * (raft/log/log_tails.h).
  */
 #include "base/check.h"
 #include "base/os/heap.h"
@@ -22,10 +23,10 @@
 #include "node/context/context.h"
 #include "node/control/lifecycle/private.h"
 #include "node/control/state.h"
+#include "node/groups/disk_space.h"
+#include "node/groups/groups.h"
 #include "node/leaderless/shards.h"
-#include "node/raft/disk_space.h"
-#include "node/raft/groups.h"
-#include "node/raft/log_tails.h"
+#include "node/raft/log/log_tails.h"
 #include "node/raft/replica.h"
 
 #include <stdio.h>

@@ -4,12 +4,12 @@
 #include "base/mark.h"
 #include "db/map_buf.h"
 #include "node/context/context.h"
+#include "node/control/map/map_group.h"
 #include "node/control/map/private.h"
-#include "node/control/map/root.h"
 #include "node/control/state.h"
 #include "node/links/peer_message.h"
 #include "node/links/peers.h"
-#include "node/raft/group_status.h"
+#include "node/raft/inspect/group_status.h"
 
 /* Says what this node has; whoever has more answers. */
 static bool ask(struct control *control, node_id to)

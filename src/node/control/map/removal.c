@@ -8,8 +8,8 @@
 #include "node/context/whole_file.h"
 #include "node/control/map/private.h"
 #include "node/control/state.h"
+#include "node/groups/groups.h"
 #include "node/leaderless/shards.h"
-#include "node/raft/groups.h"
 
 #include <stdio.h>
 

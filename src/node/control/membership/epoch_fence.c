@@ -6,8 +6,8 @@
 #include "node/control/membership/policy.h"
 #include "node/control/membership/private.h"
 #include "node/control/state.h"
+#include "node/groups/groups.h"
 #include "node/links/peers.h"
-#include "node/raft/groups.h"
 #include "node/raft/replica.h"
 
 /* The replica of group 0, if its term or its log is of an earlier epoch than the map. */

@@ -9,7 +9,7 @@
 #include "node/control/state.h"
 #include "node/links/nonmembers.h"
 #include "node/links/peers.h"
-#include "node/raft/group_status.h"
+#include "node/raft/inspect/group_status.h"
 
 #define OWN_NOTICE UINT64_MAX /* As `until_ms`. */
 

@@ -1,13 +1,13 @@
 #include "node/control/rebalance/cleaners.h"
 
-#include "db/machine/copy_format.h"
+#include "db/machine/migration/copy_format.h"
 #include "db/reply.h"
 #include "node/context/context.h"
 #include "node/control/rebalance/private.h"
 #include "node/control/state.h"
 #include "node/links/upgrade.h"
 #include "node/raft/replica.h"
-#include "node/router/requests.h"
+#include "node/router/request/requests.h"
 
 #define TIMEOUT_MS 2000
 #define RETRY_MS   50

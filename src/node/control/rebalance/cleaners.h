@@ -3,7 +3,7 @@
 #define Q_NODE_CONTROL_REBALANCE_CLEANERS_H
 
 #include "node/control/rebalance/resharding.h"
-#include "node/router/node_request.h"
+#include "node/router/request/node_request.h"
 
 struct cleaner {
     struct node_request request;

@@ -5,15 +5,15 @@
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "db/cross_shard/locks.h"
-#include "db/machine/copy_format.h"
+#include "db/machine/migration/copy_format.h"
 #include "node/background/bulk_scan.h"
 #include "node/context/context.h"
 #include "node/control/rebalance/lock_drain.h"
 #include "node/control/rebalance/private.h"
 #include "node/control/state.h"
-#include "node/raft/groups.h"
+#include "node/groups/groups.h"
 #include "node/raft/replica.h"
-#include "node/router/requests.h"
+#include "node/router/request/requests.h"
 
 #define PART_SIZE ((size_t)128 * 1024)
 /* With the tiny pages of tests (machine.purge_max), so that small keys take several parts. */

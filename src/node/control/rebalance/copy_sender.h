@@ -1,4 +1,5 @@
-/* Sends the slot copies of one source shard (db/machine/slot_copy.h) to the logs of their targets.
+/* Sends the slot copies of one source shard (db/machine/migration/slot_copy.h) to the logs of their
+ * targets.
  *
  * DESIGN
  *
@@ -13,7 +14,7 @@
 #ifndef Q_NODE_CONTROL_REBALANCE_COPY_SENDER_H
 #define Q_NODE_CONTROL_REBALANCE_COPY_SENDER_H
 
-#include "db/machine/slot_copy.h"
+#include "db/machine/migration/slot_copy.h"
 #include "node/parts.h"
 
 struct lock_drain;

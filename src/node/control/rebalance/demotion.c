@@ -5,8 +5,8 @@
 #include "node/context/context.h"
 #include "node/control/health/replica_health.h"
 #include "node/control/state.h"
+#include "node/groups/disk_space.h"
 #include "node/links/peers.h"
-#include "node/raft/disk_space.h"
 
 /* A replica that ignores so many grants may hold their entry, and needs a newer one. */
 #define REPEATS_MAX 8

@@ -2,8 +2,8 @@
  *
  * The leader makes the replica a learner. Once that is committed, it grants the drop. Both steps
  * need a majority of the keyspace's replication factor to be current without that replica.
- * placing.h promotes the learner again when it has caught up. If another replica asks before that,
- * the two trade places, once the learner's grants have expired.
+ * reconfiguration.h promotes the learner again when it has caught up. If another replica asks
+ * before that, the two trade places, once the learner's grants have expired.
  */
 #ifndef Q_NODE_CONTROL_REBALANCE_DEMOTION_H
 #define Q_NODE_CONTROL_REBALANCE_DEMOTION_H

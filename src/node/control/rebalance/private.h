@@ -3,7 +3,7 @@
 #define Q_NODE_CONTROL_REBALANCE_PRIVATE_H
 
 #include "base/list.h"
-#include "db/machine/handover.h"
+#include "db/machine/migration/slot_ownership.h"
 #include "node/control/rebalance/resharding.h"
 #include "node/control/rebalance/slow_disk.h"
 

@@ -7,8 +7,8 @@
 #include "base/os/log.h"
 #include "core/cluster/slot.h"
 #include "db/cross_shard/locks.h"
-#include "db/logged_messages.h"
-#include "db/machine/copy_format.h"
+#include "db/machine/migration/copy_format.h"
+#include "db/pubsub/logged_messages.h"
 #include "db/reply.h"
 #include "node/background/pacer.h"
 #include "node/context/context.h"
@@ -17,13 +17,13 @@
 #include "node/control/rebalance/lock_drain.h"
 #include "node/control/rebalance/private.h"
 #include "node/control/state.h"
+#include "node/groups/disk_space.h"
+#include "node/groups/groups.h"
 #include "node/links/upgrade.h"
-#include "node/raft/disk_space.h"
-#include "node/raft/groups.h"
+#include "node/raft/apply/shard_clock.h"
 #include "node/raft/replica.h"
-#include "node/raft/shard_clock.h"
 #include "node/router/map_change.h"
-#include "node/router/requests.h"
+#include "node/router/request/requests.h"
 
 /* Of keys in one piece: the time that nobody can write them goes with it. */
 #define PIECE_SIZE ((size_t)256 * 1024)
@@ -239,7 +239,8 @@ static void entry_applied(struct node_request *request, struct bytes reply)
 {
     struct resharding_job *job = request->owner;
     if (is_ok(reply) && job->replica->machine.handover.frozen == 0) {
-        job->began_ms = 0; /* The entry has only unpacked request ids (db/machine/id_store.h). */
+        job->began_ms =
+            0; /* The entry has only unpacked request ids (db/machine/request_ids/id_store.h). */
     }
     lock_drain_reset(&job->drain);
     answered(job, is_ok(reply));

@@ -1,5 +1,5 @@
 /* Slot migration: during a reshard, a shard's leader hands keys to their new shards
- * (db/machine/handover.h).
+ * (db/machine/migration/slot_ownership.h).
  *
  * Blocking writes for the whole transfer would take too long, and a key must never be writable in
  * two shards. So slots move in batches, each in four steps:

@@ -1,12 +1,12 @@
 /* The replicas' side of hinted handoff (hints.h): offering a hint, and taking delivery. */
 #include "base/check.h"
+#include "node/groups/groups.h"
 #include "node/leaderless/hints/hints.h"
 #include "node/leaderless/private.h"
-#include "node/leaderless/rounds/round_parts.h"
+#include "node/leaderless/rounds/round_private.h"
 #include "node/links/peer_message.h"
 #include "node/links/peers.h"
-#include "node/raft/groups.h"
-#include "node/router/requests.h"
+#include "node/router/request/requests.h"
 
 void hints_offer(const struct round *round)
 {

@@ -13,7 +13,7 @@
 #include "base/list.h"
 #include "core/leaderless/hint.h"
 #include "node/context/payload.h"
-#include "store/wal.h"
+#include "store/wal/wal.h"
 
 #define GROUP_HINTS ((group_id)UINT32_MAX - 1)
 /* What a hint counts for besides its record: about the memory that describes it. */

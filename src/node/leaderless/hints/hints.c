@@ -7,7 +7,7 @@
 #include "node/links/peer_message.h"
 #include "node/links/peers.h"
 #include "node/links/resend.h"
-#include "node/router/requests.h"
+#include "node/router/request/requests.h"
 
 /* Of a batch, unless it is a single hint. */
 #define BATCH_SIZE ((size_t)256 * 1024)

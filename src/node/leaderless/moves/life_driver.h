@@ -1,4 +1,4 @@
-/* Connects a replica's life cycle (core/leaderless/replica_life.h) to the node.
+/* Connects a replica's life cycle (core/leaderless/lifecycle/replica_life.h) to the node.
  *
  * The driver builds each event's view from the cluster map and the failure detector. It carries out
  * the effects on the log, on state transfers and on the map. The rules themselves are in core.

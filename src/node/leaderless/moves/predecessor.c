@@ -3,11 +3,11 @@
 #include "base/mark.h"
 #include "db/machine/keys.h"
 #include "node/context/context.h"
+#include "node/groups/disk_space.h"
 #include "node/leaderless/moves/life_driver.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/repair/page_reader.h"
-#include "node/raft/disk_space.h"
-#include "node/router/requests.h"
+#include "node/router/request/requests.h"
 
 /* Replaces PAGE_WAIT_MS in a shard without writes. A successor repeats its question soon after. */
 #define QUIET_WAIT_MS 250

@@ -6,8 +6,8 @@
 #include "db/machine/keys.h"
 #include "db/machine/versions.h"
 #include "node/context/context.h"
-#include "node/leaderless/expired_values.h"
 #include "node/leaderless/private.h"
+#include "node/leaderless/storage/expired_values.h"
 
 /* The bytes of stored versions that one page may skip. */
 #define SKIPPED_SIZE_MAX (8 * PAGE_SIZE)

@@ -11,7 +11,7 @@
 #define Q_NODE_LEADERLESS_REPAIR_PAGE_READER_H
 
 #include "node/background/bulk_scan.h"
-#include "node/leaderless/repair/page.h"
+#include "node/leaderless/repair/state_page.h"
 
 /* The longest that a page waits for the pacer. Under writes, the streams may reach back no further.
  */

@@ -8,9 +8,9 @@
 #include "base/os/log.h"
 #include "node/background/bulk_scan.h"
 #include "node/context/context.h"
-#include "node/leaderless/clock_driver.h"
 #include "node/leaderless/private.h"
-#include "node/leaderless/repair/scrub_parts.h"
+#include "node/leaderless/repair/scrub_private.h"
+#include "node/leaderless/time/clock_driver.h"
 
 /* The keys of one question. A peer may have more in that range, and lists them up to a limit. */
 #define SLICE_KEYS   256

@@ -10,7 +10,7 @@
  *
  *   scrub.c        the schedule and the messages
  *   scrub_slice.c  one replica's slice
- *   scrub_judge.c  one key at all replicas
+ *   scrub_compare.c  one key at all replicas
  */
 #ifndef Q_NODE_LEADERLESS_REPAIR_SCRUB_H
 #define Q_NODE_LEADERLESS_REPAIR_SCRUB_H

@@ -3,7 +3,7 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "db/machine/versions.h"
-#include "node/leaderless/repair/scrub_parts.h"
+#include "node/leaderless/repair/scrub_private.h"
 
 uint64_t version_hash(const struct leaderless_record *record, hlc_time now)
 {

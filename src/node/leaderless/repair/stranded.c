@@ -8,7 +8,7 @@
 #include "db/machine/versions.h"
 #include "node/context/context.h"
 #include "node/leaderless/private.h"
-#include "node/leaderless/repair/page.h"
+#include "node/leaderless/repair/state_page.h"
 #include "node/leaderless/repair/stranded_list.h"
 #include "node/links/peers.h"
 #include "node/links/resend.h"

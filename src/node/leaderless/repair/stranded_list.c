@@ -5,8 +5,8 @@
 #include "base/min_max.h"
 #include "base/os/heap.h"
 #include "node/context/context.h"
-#include "node/leaderless/clock_driver.h"
 #include "node/leaderless/private.h"
+#include "node/leaderless/time/clock_driver.h"
 #include "node/links/peers.h"
 
 #define ITEM_HEAD_SIZE 24

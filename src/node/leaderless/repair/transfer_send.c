@@ -4,10 +4,10 @@
  * until pages begin to queue, so a long link stays full and other traffic waits little.
  */
 #include "node/context/context.h"
-#include "node/leaderless/clock_driver.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/repair/page_reader.h"
 #include "node/leaderless/repair/transfer.h"
+#include "node/leaderless/time/clock_driver.h"
 #include "node/links/pieces.h"
 
 /* In pages. The largest window fills 1 Gbit/s at a round trip of 60 ms. */

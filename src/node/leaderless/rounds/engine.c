@@ -1,7 +1,7 @@
 /* The leaderless engine as the router sees it (struct leaderless_ops). */
 #include "base/check.h"
 #include "core/hlc/hlc.h"
-#include "core/leaderless/cells.h"
+#include "core/leaderless/crdt/crdt.h"
 #include "core/leaderless/record.h"
 #include "core/leaderless/version.h"
 #include "db/inspection.h"
@@ -9,15 +9,15 @@
 #include "node/context/context.h"
 #include "node/context/payload.h"
 #include "node/leaderless/hints/hints.h"
-#include "node/leaderless/merging.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/rounds/retry.h"
 #include "node/leaderless/rounds/rounds.h"
 #include "node/leaderless/shards.h"
-#include "node/leaderless/time_lead.h"
+#include "node/leaderless/storage/crdt_store.h"
+#include "node/leaderless/time/time_lead.h"
 #include "node/links/peer_message.h"
-#include "node/router/fetching.h"
-#include "node/router/requests.h"
+#include "node/router/read/async_read.h"
+#include "node/router/request/requests.h"
 
 #include <inttypes.h>
 

@@ -1,11 +1,11 @@
 #include "node/leaderless/rounds/replica_choice.h"
 
 #include "node/context/context.h"
+#include "node/groups/groups.h"
 #include "node/leaderless/private.h"
 #include "node/links/peer_health.h"
 #include "node/links/peers.h"
-#include "node/raft/groups.h"
-#include "node/router/node_request.h"
+#include "node/router/request/node_request.h"
 
 enum rank { RANK_NONE, RANK_SILENT, RANK_UNHEARD, RANK_BEHIND, RANK_READY };
 

@@ -6,14 +6,14 @@
 #include "db/reply.h"
 #include "node/context/context.h"
 #include "node/context/facts.h"
-#include "node/leaderless/clock_driver.h"
+#include "node/groups/groups.h"
 #include "node/leaderless/private.h"
-#include "node/leaderless/rounds/round_parts.h"
+#include "node/leaderless/rounds/round_private.h"
+#include "node/leaderless/time/clock_driver.h"
 #include "node/links/peer_health.h"
 #include "node/links/peers.h"
-#include "node/raft/groups.h"
-#include "node/router/request_body.h"
-#include "node/router/requests.h"
+#include "node/router/request/request_body.h"
+#include "node/router/request/requests.h"
 
 /* Between two checks on a write in doubt. */
 #define POLL_MS 20

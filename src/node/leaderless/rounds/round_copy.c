@@ -2,11 +2,11 @@
 #include "base/err.h"
 #include "db/machine/versions.h"
 #include "db/reply.h"
-#include "db/version_text.h"
-#include "node/leaderless/clock_driver.h"
-#include "node/leaderless/merging.h"
+#include "db/text/version_text.h"
 #include "node/leaderless/private.h"
-#include "node/leaderless/rounds/round_parts.h"
+#include "node/leaderless/rounds/round_private.h"
+#include "node/leaderless/storage/crdt_store.h"
+#include "node/leaderless/time/clock_driver.h"
 
 static bool accepts_stamp(const struct round *round, const struct version *current, hlc_time time)
 {

@@ -4,13 +4,13 @@
 #include "base/mark.h"
 #include "db/machine/versions.h"
 #include "db/reply.h"
-#include "node/leaderless/clock_driver.h"
-#include "node/leaderless/expired_values.h"
-#include "node/leaderless/merging.h"
+#include "node/groups/disk_space.h"
 #include "node/leaderless/private.h"
-#include "node/leaderless/rounds/round_parts.h"
+#include "node/leaderless/rounds/round_private.h"
+#include "node/leaderless/storage/crdt_store.h"
+#include "node/leaderless/storage/expired_values.h"
+#include "node/leaderless/time/clock_driver.h"
 #include "node/links/resend.h"
-#include "node/raft/disk_space.h"
 
 /* The record of the chosen version; one without a version if the key is missing. */
 static struct leaderless_record found(const struct round *round)

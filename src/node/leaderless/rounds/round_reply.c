@@ -1,14 +1,14 @@
 /* What a read answers, from the version that was found. */
 #include "base/check.h"
-#include "base/glob.h"
 #include "base/os/heap.h"
+#include "base/text/glob.h"
 #include "core/hlc/hlc.h"
 #include "db/machine/machine_private.h"
 #include "node/context/context.h"
-#include "node/leaderless/merging.h"
 #include "node/leaderless/private.h"
-#include "node/leaderless/rounds/round_parts.h"
-#include "node/leaderless/time_lead.h"
+#include "node/leaderless/rounds/round_private.h"
+#include "node/leaderless/storage/crdt_store.h"
+#include "node/leaderless/time/time_lead.h"
 
 #include <stdlib.h>
 

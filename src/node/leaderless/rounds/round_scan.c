@@ -9,9 +9,9 @@
 #include "base/os/heap.h"
 #include "db/reply.h"
 #include "node/leaderless/private.h"
-#include "node/leaderless/rounds/round_parts.h"
-#include "node/router/requests.h"
-#include "node/router/scan_page.h"
+#include "node/leaderless/rounds/round_private.h"
+#include "node/router/request/requests.h"
+#include "node/router/scan/scan_page.h"
 
 /* Keys that one page reads one by one; it ends before the next such key. */
 #define DISPUTED_MAX 64

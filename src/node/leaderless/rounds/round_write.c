@@ -3,15 +3,15 @@
 #include "base/err.h"
 #include "base/mark.h"
 #include "db/reply.h"
-#include "node/leaderless/clock_driver.h"
 #include "node/leaderless/hints/hints.h"
-#include "node/leaderless/merging.h"
 #include "node/leaderless/private.h"
-#include "node/leaderless/rounds/round_parts.h"
+#include "node/leaderless/rounds/round_private.h"
+#include "node/leaderless/storage/crdt_store.h"
+#include "node/leaderless/time/clock_driver.h"
 #include "node/links/cluster_clock.h"
 #include "node/links/resend.h"
-#include "node/raft/gathering.h"
-#include "node/router/requests.h"
+#include "node/raft/log/group_commit.h"
+#include "node/router/request/requests.h"
 
 /* How long a write tries to do without a joining replica. */
 #define JOINER_SPARED_MS 300

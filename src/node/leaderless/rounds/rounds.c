@@ -5,16 +5,16 @@
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "db/reply.h"
-#include "node/leaderless/clock_driver.h"
+#include "node/groups/disk_space.h"
+#include "node/groups/groups.h"
 #include "node/leaderless/moves/successor.h"
 #include "node/leaderless/private.h"
-#include "node/leaderless/rounds/round_parts.h"
+#include "node/leaderless/rounds/round_private.h"
+#include "node/leaderless/time/clock_driver.h"
 #include "node/links/peers.h"
-#include "node/raft/disk_space.h"
-#include "node/raft/groups.h"
-#include "node/router/admission.h"
-#include "node/router/forward_check.h"
-#include "node/router/requests.h"
+#include "node/router/forward/forward_check.h"
+#include "node/router/request/admission.h"
+#include "node/router/request/requests.h"
 
 #include <stdarg.h>
 #include <stdio.h>

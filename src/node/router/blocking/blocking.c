@@ -9,7 +9,7 @@
 #include "node/links/relay.h"
 #include "node/router/blocking/stream_history.h"
 #include "node/router/blocking/wait_queues.h"
-#include "node/router/forward_check.h"
+#include "node/router/forward/forward_check.h"
 #include "node/router/private.h"
 
 /* Exchanges with itself in one call; the rest waits for the next turn. */

@@ -10,7 +10,7 @@
 #ifndef Q_NODE_ROUTER_BLOCKING_BLOCKING_H
 #define Q_NODE_ROUTER_BLOCKING_BLOCKING_H
 
-#include "node/router/requests.h"
+#include "node/router/request/requests.h"
 
 /* Takes a request that its keyspace has admitted and that may wait. It may be answered at once. */
 void blocking_submit(struct router *router, struct node_request *request);

@@ -7,12 +7,12 @@
 #include "db/machine/notify.h"
 #include "db/reply.h"
 #include "db/reply_outcome.h"
-#include "db/types/stream_id.h"
-#include "db/types/stream_wait.h"
+#include "db/types/stream/id.h"
+#include "db/types/stream/wait.h"
 #include "node/context/context.h"
+#include "node/groups/groups.h"
 #include "node/links/upgrade.h"
-#include "node/raft/applying.h"
-#include "node/raft/groups.h"
+#include "node/raft/apply/apply.h"
 #include "node/router/private.h"
 
 /* A time u64, and the last index u64 that was logged before it. */

@@ -7,12 +7,12 @@
 #include "base/os/heap.h"
 #include "db/reply.h"
 #include "node/context/context.h"
+#include "node/groups/groups.h"
 #include "node/links/peers.h"
-#include "node/raft/busy.h"
-#include "node/raft/groups.h"
+#include "node/raft/stall_keepalive.h"
 #include "node/router/blocking/waits.h"
+#include "node/router/forward/outcome_lookup.h"
 #include "node/router/private.h"
-#include "node/router/resolver.h"
 
 /* Before a search for the leader: a session that fails at once must not keep both nodes busy. */
 #define SEARCH_PAUSE_MS 10

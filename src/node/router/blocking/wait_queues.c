@@ -7,7 +7,7 @@
 #include "db/reply.h"
 #include "node/context/context.h"
 #include "node/context/payload.h"
-#include "node/raft/groups.h"
+#include "node/groups/groups.h"
 #include "node/router/blocking/stream_history.h"
 #include "node/router/private.h"
 

@@ -2,8 +2,8 @@
  * at a gap in its messages, when its node falls silent, and with the leadership. */
 #include "base/os/heap.h"
 #include "node/context/context.h"
+#include "node/groups/groups.h"
 #include "node/links/peers.h"
-#include "node/raft/groups.h"
 #include "node/router/blocking/stream_history.h"
 #include "node/router/blocking/wait_queues.h"
 #include "node/router/private.h"

@@ -5,7 +5,7 @@
 #include "base/os/timer_heap.h"
 #include "db/blocking.h"
 #include "node/router/blocking/wait_message.h"
-#include "node/router/requests.h"
+#include "node/router/request/requests.h"
 
 /* Made on first use. */
 struct waits {

@@ -3,7 +3,7 @@
 #ifndef Q_NODE_ROUTER_CROSS_SHARD_ADAPTER_H
 #define Q_NODE_ROUTER_CROSS_SHARD_ADAPTER_H
 
-#include "node/router/requests.h"
+#include "node/router/request/requests.h"
 
 /* As the group of a request: it is to run as a transaction, once its pipeline lets it. */
 #define GROUP_SEVERAL ((group_id)UINT32_MAX)

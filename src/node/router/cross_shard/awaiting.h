@@ -2,7 +2,7 @@
 #ifndef Q_NODE_ROUTER_CROSS_SHARD_AWAITING_H
 #define Q_NODE_ROUTER_CROSS_SHARD_AWAITING_H
 
-#include "node/router/requests.h"
+#include "node/router/request/requests.h"
 
 /* Answers an unlisted AWAIT that the leader has confirmed, or makes it DUE. */
 void awaiting_read(struct router *router, struct replica *replica, struct node_request *request);

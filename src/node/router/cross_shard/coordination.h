@@ -4,7 +4,7 @@
 #define Q_NODE_ROUTER_CROSS_SHARD_COORDINATION_H
 
 #include "node/router/cross_shard/coordinator.h"
-#include "node/router/cross_shard/sharing.h"
+#include "node/router/cross_shard/shared_locks.h"
 
 /* What a transaction waits for. */
 enum phase {
@@ -126,7 +126,7 @@ void coordination_advance(struct coordination *transaction);
 /* Ends it because the node stops. */
 void coordination_stop(struct coordination *transaction);
 
-/* ---- queue.c ---- */
+/* ---- lock_wait.c ---- */
 
 /* True: all shards that were asked have granted their keys. Otherwise it waits in PHASE_QUEUED. */
 bool queue_advance(struct coordination *transaction);

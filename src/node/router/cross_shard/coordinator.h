@@ -14,7 +14,7 @@
 #include "node/router/cross_shard/host.h"
 #include "node/router/cross_shard/stats.h"
 #include "node/router/cross_shard/takeover.h"
-#include "node/router/request_times.h"
+#include "node/router/request/request_times.h"
 
 struct coordinator;
 

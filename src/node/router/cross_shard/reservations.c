@@ -7,8 +7,8 @@
 #include "node/context/context.h"
 #include "node/links/cluster_clock.h"
 #include "node/router/cross_shard/host.h"
+#include "node/router/forward/outcome_lookup.h"
 #include "node/router/private.h"
-#include "node/router/resolver.h"
 
 /* A command tries so often by itself, in 6 ms, which outlasts most locks without a queue. */
 #define TRIES_MIN 2

@@ -8,7 +8,7 @@
 #ifndef Q_NODE_ROUTER_CROSS_SHARD_RESERVATIONS_H
 #define Q_NODE_ROUTER_CROSS_SHARD_RESERVATIONS_H
 
-#include "node/router/requests.h"
+#include "node/router/request/requests.h"
 
 struct reply_elsewhere;
 

@@ -1,7 +1,7 @@
 /* The steps of one transaction: what it does next, given the answers to its last step. */
 #include "base/check.h"
 #include "base/min_max.h"
-#include "db/slot_set.h"
+#include "db/keys/slot_set.h"
 #include "node/router/cross_shard/coordination.h"
 
 /* Between two attempts, and between two requests for a lock unless its queue is stalled. */
@@ -488,7 +488,7 @@ static void hold_pause(struct coordination *transaction)
 }
 
 /* A DECIDE names only the grants. A replay of the logs can commit from there only if all staged
- * pages precede them (node/offline/replay_order.c). */
+ * pages precede them (node/offline/replay/order.c). */
 static bool has_staged_since_renewal(const struct coordination *transaction)
 {
     return transaction->transfer.attempt == transaction->head.id.number &&

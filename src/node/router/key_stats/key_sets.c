@@ -1,6 +1,6 @@
 /* The latest sampled requests that used several keys together. */
 #include "base/os/heap.h"
-#include "db/same_point.h"
+#include "db/keys/same_point.h"
 #include "db/script/evaluate.h"
 #include "db/transaction.h"
 #include "node/context/context.h"

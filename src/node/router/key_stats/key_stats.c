@@ -2,7 +2,7 @@
 
 #include "db/transaction.h"
 #include "node/context/context.h"
-#include "node/raft/groups.h"
+#include "node/groups/groups.h"
 #include "node/router/private.h"
 
 /* A key that was sampled less often is noise. */

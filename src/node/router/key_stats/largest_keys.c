@@ -6,7 +6,7 @@
 #include "base/os/heap.h"
 #include "db/types/type.h"
 #include "node/context/context.h"
-#include "node/raft/groups.h"
+#include "node/groups/groups.h"
 #include "node/router/private.h"
 
 #define WANTED_MS  60000

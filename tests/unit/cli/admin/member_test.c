@@ -1,5 +1,5 @@
-/* cli/admin/member, cli/admin/keyspace and cli/cluster_client against a server that answers as it
- * is told. */
+/* cli/admin/member, cli/admin/keyspace and cli/connect/cluster_client against a server that answers
+ * as it is told. */
 #include "base/os/clock.h"
 #include "cli/admin/keyspace.h"
 #include "cli/admin/member.h"

@@ -1,4 +1,5 @@
-/* cli/admin/status and cli/http_client against servers that answer well, badly, and not at all. */
+/* cli/admin/status and cli/connect/http_client against servers that answer well, badly, and not at
+ * all. */
 #include "base/os/clock.h"
 #include "cli/admin/status.h"
 #include "harness/test.h"

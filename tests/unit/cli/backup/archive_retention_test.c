@@ -2,8 +2,8 @@
  * how the cost of replay schedules bases. */
 #include "base/err.h"
 #include "base/prng.h"
+#include "cli/backup/archive/archiver/schedule.h"
 #include "cli/backup/archive/retention.h"
-#include "cli/backup/archive/schedule.h"
 #include "harness/seeds.h"
 #include "harness/test.h"
 

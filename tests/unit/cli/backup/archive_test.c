@@ -1,10 +1,10 @@
 /* cli/backup/archive: the format, commits, retention, packs and the schedule of bases. */
 #include "base/err.h"
 #include "base/prng.h"
+#include "cli/backup/archive/archiver/schedule.h"
+#include "cli/backup/archive/archiver/upkeep.h"
 #include "cli/backup/archive/inspect.h"
 #include "cli/backup/archive/retention.h"
-#include "cli/backup/archive/schedule.h"
-#include "cli/backup/archive/upkeep.h"
 #include "cli/backup/archive/writer.h"
 #include "harness/seeds.h"
 #include "harness/temporary_directory.h"

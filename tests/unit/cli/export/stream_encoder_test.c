@@ -4,7 +4,7 @@
 #include "base/os/scratch.h"
 #include "base/prng.h"
 #include "cli/export/stream_encoder.h"
-#include "cli/rdb/rdb_parts.h"
+#include "cli/rdb/parts.h"
 #include "cli/stream_pairs.h"
 #include "harness/seeds.h"
 #include "harness/test.h"

@@ -1,7 +1,7 @@
-/* What `quorate top` makes of recorded pages of metrics and a status: cli/metrics_page, top_sample,
- * top_picture and top_print. */
-#include "cli/metrics_page.h"
-#include "cli/top/top_picture.h"
+/* What `quorate top` makes of recorded pages of metrics and a status: cli/connect/metrics_page,
+ * top_sample, top_picture and top_print. */
+#include "cli/connect/metrics_page.h"
+#include "cli/top/picture.h"
 #include "harness/test.h"
 
 #include <math.h>

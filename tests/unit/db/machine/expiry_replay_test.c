@@ -1,9 +1,9 @@
 /* The same log purges the same keys at the same entries, whatever the engine's cache and its gaps
- * (store/gaps.h) hold. The reference is an engine that has neither. */
+ * (store/cache/gaps.h) hold. The reference is an engine that has neither. */
 #include "base/hash.h"
 #include "base/prng.h"
 #include "harness/seeds.h"
-#include "store/table.h"
+#include "store/cache/write_cache.h"
 #include "unit/db/line.h"
 
 #include <stdio.h>

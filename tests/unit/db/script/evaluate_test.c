@@ -1,8 +1,8 @@
 /* From a script to its entry, what that entry does, and the registry. */
 #include "base/prng.h"
 #include "core/cluster/slot.h"
-#include "db/computed.h"
 #include "db/machine/notify.h"
+#include "db/script/computed.h"
 #include "db/script/evaluate.h"
 #include "db/script/registry.h"
 #include "unit/db/line.h"

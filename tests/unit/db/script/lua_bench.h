@@ -2,8 +2,8 @@
 #ifndef Q_TESTS_UNIT_DB_SCRIPT_LUA_BENCH_H
 #define Q_TESTS_UNIT_DB_SCRIPT_LUA_BENCH_H
 
-#include "db/script/sandbox.h"
-#include "front/resp/resp_print.h"
+#include "db/script/lua/sandbox.h"
+#include "front/resp/print.h"
 #include "harness/test.h"
 
 #define BENCH_MEMORY ((size_t)8 * 1024 * 1024)

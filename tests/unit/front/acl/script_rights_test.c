@@ -1,7 +1,7 @@
 /* The rights that a front writes for a script, as the script's leader reads them. */
-#include "base/glob.h"
 #include "base/os/heap.h"
-#include "db/access_rules.h"
+#include "base/text/glob.h"
+#include "db/keys/access_rules.h"
 #include "db/script/calls.h"
 #include "front/acl/script_rights.h"
 #include "harness/test.h"

@@ -1,5 +1,5 @@
 /* Replies, pushes and drops on one connection, with a fake node. */
-#include "db/publication.h"
+#include "db/pubsub/publication.h"
 #include "front/pubsub/channels.h"
 #include "front/resp/reply_queue.h"
 #include "unit/front/fake_node.h"

@@ -1,7 +1,7 @@
 /* The order of replies and invalidations, for a client of a follower. */
-#include "front/session.h"
+#include "front/session/session.h"
+#include "front/session/turn.h"
 #include "front/tracking/tracking.h"
-#include "front/turn.h"
 #include "unit/node/router/caller.h"
 
 #define INVALIDATION ">2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\nk\r\n"

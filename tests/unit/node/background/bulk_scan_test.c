@@ -1,6 +1,6 @@
 /* Bulk scans and their pacer, on a context with a simulated clock and worker. */
-#include "base/disk_allowance.h"
 #include "base/min_max.h"
+#include "base/resources/disk_allowance.h"
 #include "harness/test.h"
 #include "node/background/bulk_scan.h"
 #include "node/context/context.h"

@@ -1,8 +1,8 @@
 /* No key stops repair: values that exceed a frame, many siblings, many tombstones. */
 #include "harness/loose_world.h"
 #include "harness/node_inside.h"
+#include "node/leaderless/inspect/replica_status.h"
 #include "node/leaderless/repair/transfer.h"
-#include "node/leaderless/replica_status.h"
 #include "node/links/pieces.h"
 
 #include <stdio.h>

@@ -2,7 +2,7 @@
 #include "base/err.h"
 #include "harness/loose_world.h"
 #include "harness/node_inside.h"
-#include "node/leaderless/clock_driver.h"
+#include "node/leaderless/time/clock_driver.h"
 
 #define WATCH_MS 5000
 /* The nodes' times differ by the time that messages take. */

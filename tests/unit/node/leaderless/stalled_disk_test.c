@@ -1,7 +1,7 @@
 /* A replica whose log device stalls must not queue the same data for it again and again. */
 #include "harness/loose_world.h"
 #include "harness/node_inside.h"
-#include "node/leaderless/replica_status.h"
+#include "node/leaderless/inspect/replica_status.h"
 
 #include <stdio.h>
 

@@ -3,10 +3,10 @@
 #include "harness/test.h"
 #include "node/context/context.h"
 #include "node/control/health/local_status.h"
+#include "node/groups/groups.h"
 #include "node/links/links.h"
 #include "node/links/peers.h"
-#include "node/raft/group_status.h"
-#include "node/raft/groups.h"
+#include "node/raft/inspect/group_status.h"
 #include "node/raft/leader_notices.h"
 #include "node/raft/replica.h"
 

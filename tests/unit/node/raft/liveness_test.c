@@ -2,7 +2,7 @@
 #include "harness/node_inside.h"
 #include "harness/node_world.h"
 #include "harness/test.h"
-#include "node/raft/busy.h"
+#include "node/raft/stall_keepalive.h"
 
 #define GROUPS 20
 /* What struct node_options becomes of it: election_min_ms and three heartbeats. */

@@ -4,7 +4,7 @@
 #include "core/raft/raft_private.h"
 #include "harness/node_inside.h"
 #include "harness/node_world.h"
-#include "node/raft/disk_space.h"
+#include "node/groups/disk_space.h"
 #include "node/raft/follower_lag.h"
 
 #define VALUE_SIZE ((size_t)20 * 1024)

@@ -1,9 +1,10 @@
-/* server/memory_budget and server/cgroup: where the budget comes from, and how it is shared out. */
+/* server/memory_budget and server/memory/cgroup: where the budget comes from, and how it is shared
+ * out. */
 #include "harness/temporary_directory.h"
 #include "harness/test.h"
-#include "server/cgroup.h"
 #include "server/config/config.h"
 #include "server/config/options_private.h"
+#include "server/memory/cgroup.h"
 
 #include <sys/stat.h>
 #include <unistd.h>

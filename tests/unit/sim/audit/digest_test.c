@@ -3,7 +3,7 @@
 #include "base/prng.h"
 #include "harness/test.h"
 #include "sim/audit/digest.h"
-#include "sim/world/engine.h"
+#include "sim/world/storage/engine.h"
 
 #include <string.h>
 

@@ -1,6 +1,6 @@
 /* sim/check: the checkers about entries, commits and states fire on what they are for. */
 #include "db/machine/machine.h"
-#include "front/session.h"
+#include "front/session/session.h"
 #include "unit/sim/check/raft_fixture.h"
 
 /* Entries 1..3 of term 1 on all nodes, durable on the first `durable` of them. */

@@ -3,7 +3,7 @@
 #include "base/err.h"
 #include "base/os/log.h"
 #include "harness/test.h"
-#include "sim/fault/fault_kinds.h"
+#include "sim/fault/kinds.h"
 
 /* A calm cluster that has elected a leader some time ago. */
 static struct world *calm_world(uint32_t nodes, uint64_t seed)

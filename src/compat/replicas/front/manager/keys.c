@@ -15,7 +15,7 @@
 #include "base/hash.h"
 #include "base/os/heap.h"
 #include "compat/replicas/front/manager/manager.h"
-#include "db/version_text.h"
+#include "db/text/version_text.h"
 
 #include <stdio.h>
 

@@ -2,8 +2,8 @@
  */
 #include "base/os/heap.h"
 #include "compat/replicas/front/replicas.h"
-#include "front/http/http_session.h"
-#include "front/session.h"
+#include "front/http/session.h"
+#include "front/session/session.h"
 #include "harness/test.h"
 
 #include <string.h>

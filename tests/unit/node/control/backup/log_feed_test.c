@@ -3,8 +3,8 @@
 #include "harness/node_world.h"
 #include "node/control/backup/log_feed.h"
 #include "node/control/backup/log_feed_page.h"
-#include "node/raft/archive_holds.h"
-#include "node/raft/groups.h"
+#include "node/groups/groups.h"
+#include "node/raft/log/archive_holds.h"
 
 #define GROUP_COUNT 2
 #define READ_COUNT  8

@@ -1,11 +1,11 @@
-/* context/log_memory and lifecycle/recovery_log: logs stay within their memory, also at a start. */
+/* context/log_memory and lifecycle/startup_log: logs stay within their memory, also at a start. */
 #include "harness/loose_world.h"
 #include "node/context/context.h"
 #include "node/context/log_memory.h"
 #include "node/control/lifecycle/private.h"
 #include "node/control/state.h"
+#include "node/groups/groups.h"
 #include "node/leaderless/shards.h"
-#include "node/raft/groups.h"
 
 #include <stdio.h>
 

@@ -3,10 +3,10 @@
 #include "harness/loose_world.h"
 #include "harness/node_inside.h"
 #include "harness/rescue_world.h"
+#include "node/control/map/map_group.h"
 #include "node/control/map/removal.h"
-#include "node/control/map/root.h"
-#include "node/control/membership/invite.h"
-#include "node/control/membership/joining.h"
+#include "node/control/membership/join/invite.h"
+#include "node/control/membership/join/joining.h"
 #include "node/control/membership/set_aside.h"
 
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* Q.HOLDEXPIRY and Q.RESUMEEXPIRY cover the whole keyspace, whenever it is resharded. */
-#include "db/machine/staging.h"
+#include "db/machine/migration/staging.h"
 #include "harness/root_world.h"
 #include "node/links/upgrade.h"
 #include "unit/node/router/caller.h"

@@ -6,7 +6,7 @@
 #include "harness/node_inside.h"
 #include "harness/root_world.h"
 #include "harness/test.h"
-#include "node/raft/disk_space.h"
+#include "node/groups/disk_space.h"
 
 #include <stdio.h>
 

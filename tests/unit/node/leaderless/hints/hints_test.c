@@ -2,7 +2,7 @@
 #include "harness/loose_world.h"
 #include "harness/node_inside.h"
 #include "node/leaderless/hints/hints.h"
-#include "node/leaderless/replica_status.h"
+#include "node/leaderless/inspect/replica_status.h"
 
 #define PATIENCE_MS 30000
 

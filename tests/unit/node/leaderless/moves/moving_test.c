@@ -3,9 +3,9 @@
 #include "harness/loose_world.h"
 #include "harness/node_inside.h"
 #include "node/control/map/events.h"
-#include "node/leaderless/clock_driver.h"
 #include "node/leaderless/repair/transfer.h"
 #include "node/leaderless/shards.h"
+#include "node/leaderless/time/clock_driver.h"
 
 #include <stdio.h>
 

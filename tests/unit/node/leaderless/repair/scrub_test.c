@@ -5,7 +5,7 @@
 #include "harness/node_inside.h"
 #include "harness/root_world.h"
 #include "harness/test.h"
-#include "node/leaderless/replica_status.h"
+#include "node/leaderless/inspect/replica_status.h"
 
 #include <stdio.h>
 

@@ -3,8 +3,8 @@
 #include "db/machine/versions.h"
 #include "harness/loose_world.h"
 #include "harness/node_inside.h"
-#include "node/leaderless/repair/page.h"
-#include "node/leaderless/replica_status.h"
+#include "node/leaderless/inspect/replica_status.h"
+#include "node/leaderless/repair/state_page.h"
 
 #include <stdio.h>
 

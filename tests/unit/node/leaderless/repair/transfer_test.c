@@ -5,7 +5,7 @@
 #include "harness/node_inside.h"
 #include "harness/seeds.h"
 #include "node/background/bulk_scan.h"
-#include "node/raft/disk_space.h"
+#include "node/groups/disk_space.h"
 
 #include <stdio.h>
 

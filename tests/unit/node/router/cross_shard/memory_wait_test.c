@@ -1,5 +1,5 @@
 /* A transaction across shards that waits for memory, on a node that compacts without a break. */
-#include "base/ledger.h"
+#include "base/resources/ledger.h"
 #include "db/script/evaluate.h"
 #include "node/router/cross_shard/stats.h"
 #include "unit/node/router/caller.h"

@@ -1,0 +1,90 @@
+#include "sim/fault/rolling_upgrade.h"
+
+#include "node/links/upgrade.h"
+#include "sim/world/host/process.h"
+#include "sim/world/world.h"
+
+#define RESTART_MAX_US (300 * MILLISECOND)
+
+uint16_t rollout_version_max(const struct host *host)
+{
+    const struct world *world = host->world;
+    const bool is_old = world->options.upgrades && !world->steward.rollout.is_upgraded[host->id];
+    return is_old ? (uint16_t)world->options.upgrades_from : CLUSTER_VERSION_MAX;
+}
+
+static void install(struct world *world, node_id id, bool is_upgraded)
+{
+    struct rollout *rollout = &world->steward.rollout;
+    world_trace(world, "operator %s node %u", is_upgraded ? "upgrades" : "rolls back", id);
+    rollout->is_upgraded[id] = is_upgraded;
+    rollout->was_upgraded[id] = rollout->was_upgraded[id] || is_upgraded;
+    if (world->hosts[id].node != NULL) {
+        sim_crash_process(&world->hosts[id], false, prng_below(&world->prng, RESTART_MAX_US));
+    }
+}
+
+void rollout_step(struct world *world)
+{
+    const struct rollout *rollout = &world->steward.rollout;
+    /* Founders that are all upgraded before their first start would form a finalized cluster. */
+    const bool is_founded = world->maps.map->version > 0;
+    if (!world->options.upgrades || !is_founded || rollout->is_finalizing) {
+        return;
+    }
+    /* Slowly and with rollbacks at first; then straight on, so that most runs finalize. */
+    const bool is_early = world->now_us < world->options.duration_us / 4;
+    if (is_early && prng_chance(&world->prng, 3, 5)) {
+        return;
+    }
+    const node_id count = world->options.node_count;
+    const node_id first = (node_id)prng_below(&world->prng, count);
+    const bool upgrades = !is_early || prng_chance(&world->prng, 7, 8);
+    for (node_id i = 0; i < count; i++) {
+        const node_id id = (first + i) % count + 1;
+        if (rollout->is_upgraded[id] != upgrades) {
+            install(world, id, upgrades);
+            return;
+        }
+    }
+}
+
+static void check_members(struct world *world, const struct host *asked)
+{
+    const struct cluster_map *map = node_map(asked->node->ctx);
+    for (size_t i = 0; i < map->node_count; i++) {
+        const node_id id = map->nodes[i].id;
+        if (id <= world->options.node_count && !world->steward.rollout.was_upgraded[id]) {
+            violation_report(&world->violation, "upgrade",
+                             "node %u agrees to finalize, but node %u has never been upgraded",
+                             asked->id, id);
+        }
+    }
+}
+
+bool rollout_draw_finalize(struct host *host, struct cluster_command *out_command)
+{
+    struct world *world = host->world;
+    struct rollout *rollout = &world->steward.rollout;
+    if (!world->options.upgrades || !rollout->is_upgraded[host->id] ||
+        node_has_version(host->node->ctx, CLUSTER_VERSION_MAX) || prng_chance(&world->prng, 1, 5)) {
+        return false;
+    }
+    struct buf why = {0};
+    const bool agrees = node_finalize_command(host->node->links, out_command, &why);
+    if (!agrees) {
+        world_trace(world, "node %u refuses to finalize: %.*s", host->id, (int)buf_size(&why),
+                    (const char *)buf_bytes(&why).data);
+        buf_deinit(&why);
+        return false;
+    }
+    check_members(world, host);
+    rollout->is_finalizing = true;
+    /* Machines that are no members yet, or were rolled back a moment ago, would be refused. */
+    for (node_id id = 1; id <= world->options.node_count; id++) {
+        if (!rollout->is_upgraded[id]) {
+            install(world, id, true);
+        }
+    }
+    return host->node != NULL; /* It may have shared a process with one of them. */
+}

@@ -1,0 +1,453 @@
+#include "sim/fault/silent_corruption.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "db/machine/keys.h"
+#include "db/machine/versions.h"
+#include "db/reply.h"
+#include "node/groups/groups.h"
+#include "node/leaderless/inspect/replica_status.h"
+#include "node/leaderless/shards.h"
+#include "node/raft/replica.h"
+#include "sim/fault/budget.h"
+#include "sim/fault/kinds.h"
+#include "sim/world/draw.h"
+
+#include <inttypes.h>
+
+#define HURRY_US (UINT64_C(4) * SECOND)
+/* Of the value header: type and flags; then the version. */
+#define VERSION_AT 2
+
+void silent_deinit(struct silent *silent)
+{
+    for (size_t i = 0; i < SILENT_MAX; i++) {
+        buf_deinit(&silent->rows[i].key);
+        buf_deinit(&silent->rows[i].right);
+        buf_deinit(&silent->rows[i].wrong);
+    }
+}
+
+bool silent_is_anywhere(const struct world *world)
+{
+    return world->silent.node != NODE_NONE;
+}
+
+bool silent_is_in_copy(const struct world *world)
+{
+    return silent_is_anywhere(world) && world_is_leaderless(world, world->silent.group);
+}
+
+bool silent_is_on(const struct world *world, const struct host *host, group_id group)
+{
+    return world->silent.node == host->id && world->silent.group == group;
+}
+
+static bool may_strike(const struct world *world, const struct host *host)
+{
+    return world->options.checksum_every_ms > 0 && world->silent.row_count < SILENT_MAX &&
+           world->silent.node == NODE_NONE && host_has_booted(host) &&
+           node_takes_part(host->node->groups) && !host->is_damaged && !host->is_condemned &&
+           !host->is_outside && atlas_may_damage(world, host) && host->damage.next == DAMAGE_NONE &&
+           host->damage.done == DAMAGE_NONE && host->damage.old_disk == NULL &&
+           host->crashes_left == 0;
+}
+
+/* The group is the beginning of a row's key. */
+static group_id group_of(struct bytes row)
+{
+    struct reader r = reader_of(row);
+    group_id group = 0;
+    for (int i = 0; i < 4; i++) {
+        group = group << 8 | read_u8(&r);
+    }
+    Q_CHECK(!r.failed && group < SIM_GROUPS_MAX);
+    return group;
+}
+
+/* Its other replicas can tell that it is wrong. */
+static bool has_majority_without(const struct host *host, group_id group)
+{
+    const struct cluster_shard *shard = cluster_map_shard(host->world->maps.map, group);
+    return shard->replicas.count > 2 && cluster_members_have(&shard->replicas, host->id) &&
+           !cluster_shard_is_moving(shard);
+}
+
+/* Transactions and pipeliners compare the versions of keys in braces, SET IFVERSION those of
+ * registers ("r0"), rovers those of theirs ("rover6"), crossers those of accounts ("xa0"), and MOVE
+ * that of its source ("moved1"). A conditional write that leaves an expiring register ("t0") as it
+ * is stores that version with its request id. A wrong version there changes what an entry does on
+ * one replica, and with it the replies that clients check. spreading_damage.h injects that. */
+static bool has_versions_compared(struct bytes key)
+{
+    return key.data[0] == '{' || key.data[0] == 'r' || key.data[0] == 't' ||
+           (key.size > 1 && memcmp(key.data, "xa", 2) == 0) ||
+           (key.size > 4 && memcmp(key.data, "moved", 5) == 0);
+}
+
+static bool is_for_it(const struct host *host, struct bytes row, bool of_copy)
+{
+    uint64_t place = 0;
+    struct bytes key;
+    if (!storage_key_split(row, &place, &key) || key.size == 0 || has_versions_compared(key)) {
+        return false;
+    }
+    const group_id group = group_of(row);
+    if (of_copy || world_is_leaderless(host->world, group)) {
+        return of_copy && world_is_leaderless(host->world, group) && key.data[0] == SILENT_SHELF &&
+               has_majority_without(host, group);
+    }
+    return host_raft(host, group) != NULL && !node_is_fenced(host->node->groups, group);
+}
+
+/* Copies the `which`-th row there is for it; with `which` 0 only counts them. */
+static uint64_t walk(const struct host *host, bool of_copy, uint64_t which, struct silent_row *out)
+{
+    const struct engine_ops *ops = host->engine->ops;
+    struct engine_iterator *iterator =
+        ops->iterator_new(host->engine, NULL, bytes_of(NULL, 0), bytes_of(NULL, 0));
+    uint64_t count = 0;
+    while (ops->iterator_next(iterator)) {
+        const struct bytes row = ops->iterator_key(iterator);
+        if (is_for_it(host, row, of_copy) && ++count == which) {
+            buf_append(&out->key, row);
+            buf_append(&out->right, ops->iterator_value(iterator));
+            break;
+        }
+    }
+    ops->iterator_free(iterator);
+    return count;
+}
+
+/* One bit of the version, which nobody looks at. */
+static void spoil_replica(struct world *world, struct silent_row *row)
+{
+    const struct bytes right = buf_bytes(&row->right);
+    const size_t at = VERSION_AT + (size_t)prng_below(&world->prng, 8);
+    Q_CHECK(right.size > at);
+    buf_append(&row->wrong, bytes_of(right.data, at));
+    buf_append_uint(&row->wrong, right.data[at] ^ 1U << prng_below(&world->prng, 8), 1);
+    buf_append(&row->wrong, bytes_of(right.data + at + 1, right.size - at - 1));
+}
+
+static void spoil_copy(struct world *world, struct silent_row *row, group_id group)
+{
+    const struct bytes right = buf_bytes(&row->right);
+    struct storage_key deleted;
+    Q_CHECK(right.size > 0);
+    /* Parts of a value that merges may come to others, which nobody would know again. */
+    const bool merges = value_is_merged(right.data[0]);
+    switch (merges ? 2 : prng_below(&world->prng, 3)) {
+    case 0: /* Another value. */
+        buf_append(&row->wrong, bytes_of(right.data, right.size - 1));
+        buf_append_uint(&row->wrong, right.data[right.size - 1] ^ 1U, 1);
+        return;
+    case 1: /* One that was deleted, and forgotten. */
+        storage_key_of(&deleted, group, bytes_of_text("deleted"));
+        buf_append(&row->wrong, right);
+        buf_clear(&row->right);
+        buf_clear(&row->key);
+        buf_append(&row->key, storage_key_bytes(&deleted));
+        return;
+    default: /* None any more. Whoever is given this copy's state lacks it as well. */
+        for (node_id id = 1; id <= world->options.node_count; id++) {
+            world->hosts[id].copy_was_wrong = true;
+        }
+        return;
+    }
+}
+
+void fault_silent(struct world *world)
+{
+    struct silent *silent = &world->silent;
+    struct host *host = fault_pick_host(world);
+    const bool of_copy = world->options.rover_count > 0 &&
+                         (world->options.rover_strings || prng_chance(&world->prng, 2, 3));
+    const uint64_t count =
+        host != NULL && may_strike(world, host) && (!of_copy || atlas_is_sound(world))
+            ? walk(host, of_copy, 0, NULL)
+            : 0;
+    if (count == 0) {
+        fault_found_nothing(world);
+        return;
+    }
+    struct silent_row *row = &silent->rows[silent->row_count];
+    (void)walk(host, of_copy, prng_between(&world->prng, 1, count), row);
+    silent->row_count++;
+    silent->node = host->id;
+    silent->group = group_of(buf_bytes(&row->key));
+    if (world_is_leaderless(world, silent->group)) {
+        spoil_copy(world, row, silent->group);
+        host->copy_was_wrong = true;
+    } else {
+        spoil_replica(world, row);
+        host->groups[silent->group].was_wrong = true;
+    }
+    atlas_damaged(host);
+    sim_engine_spoil(host->engine, buf_bytes(&row->key), buf_bytes(&row->wrong));
+    uint64_t place = 0;
+    struct bytes key = {0};
+    (void)storage_key_split(buf_bytes(&row->key), &place, &key);
+    world_trace(world, "node %u: key %.*s of group %u changes silently", host->id, (int)key.size,
+                (const char *)key.data, silent->group);
+}
+
+void fault_silent_end(struct world *world, uint64_t node)
+{
+    struct host *host = &world->hosts[node];
+    if (world->phase == PHASE_FIRE && host->node != NULL && !host_is_paused(host)) {
+        host_crash(host, true, draw_log_uniform(&world->prng, MILLISECOND, 2 * SECOND));
+    }
+}
+
+static bool holds_wrong(const struct host *host, const struct silent_row *row)
+{
+    struct engine_value value;
+    if (engine_get(host->engine, buf_bytes(&row->key), &value) != Q_OK) {
+        return false;
+    }
+    const bool is_wrong = bytes_equal(value.bytes, buf_bytes(&row->wrong));
+    engine_value_release(host->engine, &value);
+    return is_wrong;
+}
+
+static struct value_header header_of(struct bytes row, struct dot *out_dot)
+{
+    struct reader r = reader_of(row);
+    struct value_header header;
+    value_header_read(&r, &header);
+    *out_dot = (struct dot){.hlc = header.hlc, .origin = read_u32(&r)};
+    Q_CHECK(!r.failed);
+    return header;
+}
+
+/* The copy counts the lost version as received and still holds an older one: it has taken the state
+ * of the copy that lost it. */
+static bool has_inherited_loss(const struct host *host, const struct silent_row *row)
+{
+    const struct bytes key = buf_bytes(&row->key);
+    struct leaderless_status status;
+    struct engine_value value;
+    if (!host_copy(host, group_of(key), &status) || !status.is_whole ||
+        engine_get(host->engine, key, &value) != Q_OK) {
+        return false;
+    }
+    struct dot lost;
+    struct dot held;
+    /* A copy keeps a count of its merged values, which a row of the other kind would falsify. */
+    const bool is_same_kind = value_is_merged(header_of(buf_bytes(&row->right), &lost).type) ==
+                              value_is_merged(header_of(value.bytes, &held).type);
+    engine_value_release(host->engine, &value);
+    return is_same_kind && dot_compare(held, lost) < 0 && vector_covers(&status.applied, lost);
+}
+
+static void end(struct world *world, const char *how)
+{
+    struct host *host = &world->hosts[world->silent.node];
+    world_trace(world, "node %u: the value that had changed %s", host->id, how);
+    world->silent.node = NODE_NONE;
+    (void)host->engine->ops->flush(host->engine, true); /* No power failure brings it back. */
+    atlas_repaired(host);
+}
+
+static void put_right(struct host *host, const struct silent_row *row)
+{
+    const struct bytes key = buf_bytes(&row->key);
+    const group_id group = group_of(key);
+    host->groups[group].was_wrong = true;
+    host->copy_was_wrong = true;
+    sim_engine_spoil(host->engine, key, buf_bytes(&row->right));
+    world_trace(host->world, "node %u: a value that was wrong elsewhere is put right", host->id);
+}
+
+void silent_look(struct host *host)
+{
+    struct world *world = host->world;
+    struct silent *silent = &world->silent;
+    for (size_t i = 0; i < silent->row_count; i++) {
+        const struct silent_row *row = &silent->rows[i];
+        const bool is_its_own = host->id == silent->node && i + 1 == silent->row_count;
+        const bool is_wrong = holds_wrong(host, row);
+        if (buf_size(&row->wrong) == 0) {
+            if (silent->node != NODE_NONE && i + 1 == silent->row_count && !is_its_own &&
+                has_inherited_loss(host, row)) {
+                put_right(host, row);
+            }
+            continue; /* What is there tells nothing: it may be a part of a value. */
+        }
+        if (is_its_own && !is_wrong) {
+            end(world, "is right again");
+        } else if (!is_its_own && is_wrong) {
+            put_right(host, row);
+            if (silent->node != NODE_NONE && i + 1 == silent->row_count) {
+                put_right(&world->hosts[silent->node], row);
+                end(world, "has spread and is put right");
+            }
+        }
+    }
+}
+
+/* Gives the other replicas this one's version of the damaged key, if it has one. */
+static bool overwrite_from(struct world *world, struct leaderless_replica *source)
+{
+    const struct silent *silent = &world->silent;
+    uint64_t place = 0;
+    struct bytes key;
+    struct stored_version stored;
+    if (!storage_key_split(buf_bytes(&silent->rows[silent->row_count - 1].key), &place, &key) ||
+        stored_read(&source->machine, key, &stored) != Q_OK) {
+        return false;
+    }
+    const bool exists = version_exists(&stored.record.version);
+    for (node_id id = 1; id <= world->options.node_count && exists; id++) {
+        struct host *host = &world->hosts[id];
+        struct leaderless_replica *replica =
+            host_has_booted(host) ? groups_leaderless(host->node->groups, silent->group) : NULL;
+        if (replica != NULL && replica != source) {
+            struct payload *payload =
+                payload_new(LEADERLESS_RECORD_HEAD_MAX + key.size + stored.record.value.size);
+            struct writer w = writer_of(payload->data, payload->size);
+            leaderless_record_encode(&stored.record, &w);
+            payload->size = writer_size(&w);
+            leaderless_log_append(replica, LEADERLESS_ENTRY_RESTORE, payload, NULL);
+            host_touch(host);
+        }
+    }
+    stored_release(&source->machine, &stored);
+    return exists;
+}
+
+/* A lagging replica may merge its old parts with the rest of a lost value, so that no majority
+ * agrees. Only after a replica has reported that is the key overwritten, as an operator would. */
+static void overwrite_if_reported(struct world *world)
+{
+    for (node_id id = 1; id <= world->options.node_count; id++) {
+        const struct host *host = &world->hosts[id];
+        struct leaderless_replica *replica =
+            host_has_booted(host) ? groups_leaderless(host->node->groups, world->silent.group)
+                                  : NULL;
+        if (replica != NULL && replica->checks.differing > 0 && overwrite_from(world, replica)) {
+            world_trace(world, "node %u reports that no majority agrees; the key is overwritten",
+                        id);
+            return;
+        }
+    }
+}
+
+void silent_compare(struct world *world)
+{
+    const struct silent *silent = &world->silent;
+    if (!silent_is_anywhere(world) || buf_size(&silent->rows[silent->row_count - 1].wrong) > 0) {
+        return;
+    }
+    const struct cluster_shard *shard = cluster_map_shard(world->maps.map, silent->group);
+    if (shard == NULL || judge_copies_agree(world, shard)) {
+        end(world, "is right again");
+    }
+}
+
+void silent_check_copies(struct host *host)
+{
+    const uint64_t findings = node_leaderless_findings(host->node->leaderless);
+    if (findings > 0 && !host->copy_was_wrong) {
+        violation_report(&host->world->violation, "scrub",
+                         "node %u found %" PRIu64 " keys of its leaderless copies wrong, and none "
+                         "ever was",
+                         host->id, findings);
+    }
+}
+
+/* What a client that asks the fenced replica itself for the row is told. */
+struct probe {
+    struct node_request request; /* First. */
+    bool is_answered;
+    bool is_refused;
+};
+
+static void probe_done(struct node_request *request, struct bytes reply)
+{
+    struct probe *probe = (struct probe *)(void *)request;
+    struct reader r = reader_of(reply);
+    struct reply_item item;
+    probe->is_answered = true;
+    probe->is_refused = reply_read(&r, &item) && item.kind == REPLY_ERROR;
+}
+
+static void probe(struct host *host)
+{
+    const struct silent *silent = &host->world->silent;
+    uint64_t place = 0;
+    struct bytes key;
+    if (silent->row_count == 0 ||
+        !storage_key_split(buf_bytes(&silent->rows[silent->row_count - 1].key), &place, &key) ||
+        !node_is_fenced(host->node->groups,
+                        node_group_of_key(host->node->ctx, KEYSPACE_NONE, key))) {
+        return;
+    }
+    struct probe asked = {
+        .request = {.request = {.op = OP_GET, .level = LEVEL_LOCAL, .args = &key, .arg_count = 1},
+                    .done = probe_done}};
+    router_submit(host->node->router, &asked.request);
+    router_cancel(host->node->router, &asked.request);
+    if (asked.is_answered && !asked.is_refused) {
+        violation_report(&host->world->violation, "fence",
+                         "node %u answers a local read though it is fenced", host->id);
+    }
+}
+
+void silent_check_fence(struct host *host, const struct replica *replica)
+{
+    const group_id group = replica->group;
+    struct world *world = host->world;
+    struct host_group *of = &host->groups[group];
+    if (!replica->fence.is_up) {
+        of->fenced_since_us = FOREVER;
+        return;
+    }
+    if (replica_is_filling(replica)) {
+        of->refuses_since_us = FOREVER;
+    } else if (of->fenced_since_us == FOREVER || of->refuses_since_us == FOREVER) {
+        of->refuses_since_us = world->now_us;
+    }
+    if (of->fenced_since_us != FOREVER) {
+        return;
+    }
+    of->fenced_since_us = world->now_us;
+    world_trace(world, "node %u%s: fenced", host->id, world->group_names[group]);
+    if (world->phase == PHASE_FIRE && prng_chance(&world->prng, 1, 2)) {
+        fault_ends_after(world, FAULT_SILENT,
+                         draw_log_uniform(&world->prng, MILLISECOND, SECOND / 2), host->id);
+    }
+    if (!of->was_wrong) {
+        violation_report(&world->violation, "fence",
+                         "node %u group %u is fenced, and its state was never wrong", host->id,
+                         group);
+    }
+    probe(host);
+}
+
+void silent_hurry(struct world *world)
+{
+    struct silent *silent = &world->silent;
+    if (silent->node == NODE_NONE || world->now_us < silent->asked_at_us + HURRY_US) {
+        return;
+    }
+    silent->asked_at_us = world->now_us;
+    if (world_is_leaderless(world, silent->group)) {
+        struct host *host = &world->hosts[silent->node];
+        overwrite_if_reported(world);
+        if (host->node != NULL && !host_is_paused(host)) { /* Copies are compared after a start. */
+            host_crash(host, false, MILLISECOND);
+        }
+        return;
+    }
+    for (node_id id = 1; id <= world->options.node_count; id++) {
+        struct host *host = &world->hosts[id];
+        const struct raft *raft = host_is_paused(host) ? NULL : host_raft(host, silent->group);
+        if (raft != NULL && raft->role == RAFT_LEADER) {
+            world_trace(world, "node %u is asked to hand over, so that states are compared", id);
+            node_resign(host->node->groups);
+            host_touch(host);
+        }
+    }
+}

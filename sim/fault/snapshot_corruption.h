@@ -1,0 +1,13 @@
+/* The fault `staged_rot`: a bit flips in a snapshot that a node is still receiving. It costs no
+ * fault tolerance, so it may hit any node at any time. The checker `staged` demands that no such
+ * file is ever committed for installation.
+ */
+#ifndef Q_SIM_FAULT_SNAPSHOT_CORRUPTION_H
+#define Q_SIM_FAULT_SNAPSHOT_CORRUPTION_H
+
+struct host;
+
+/* Runs the checker, and sometimes the fault. Call it after each turn of the host's node. */
+void staged_rot_turn(struct host *host);
+
+#endif

@@ -1,0 +1,17 @@
+/* A scenario of its own, run after some seeds: entries are small but take milliseconds to apply, so
+ * a replica that was away has the log seconds before it has the state. The checker `ready` demands:
+ *
+ * - Such a replica does not lead, count as current or replace a voter, and its lag is shown.
+ * - It does all that once it has caught up.
+ * - A leader that stops, or whose disk hangs, hands over to the other follower.
+ * - No write fails.
+ */
+#ifndef Q_SIM_SCENARIO_APPLY_BACKLOG_H
+#define Q_SIM_SCENARIO_APPLY_BACKLOG_H
+
+#include "sim/check/violation.h"
+
+/* Runs the scenario of that seed. */
+void apply_backlog_run(uint64_t seed, struct violation *violation);
+
+#endif

@@ -1,0 +1,18 @@
+/* A scenario of its own, run after some seeds: a replica leaves a leaderless shard of an otherwise
+ * idle cluster. The load of an ordinary run hides what goes wrong then. The checker `departures`
+ * demands:
+ *
+ * - A replica is lost with a write that only it had, and is removed or comes back with an empty
+ *   disk. A client whose token names that write is served again, without any other traffic.
+ * - A replica is moved away and loses power before it learns that it was dropped. A key is deleted
+ *   and purged, and the shard is moved back. The key stays deleted.
+ */
+#ifndef Q_SIM_SCENARIO_DEPARTURES_H
+#define Q_SIM_SCENARIO_DEPARTURES_H
+
+#include "sim/check/violation.h"
+
+/* Runs the scenario of that seed. */
+void departures_run(uint64_t seed, struct violation *violation);
+
+#endif

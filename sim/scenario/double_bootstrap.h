@@ -1,0 +1,50 @@
+/* Scenarios in which a cluster could come to exist twice, checked by sim/check/one_cluster.h.
+ *
+ * A cluster is founded by one to five nodes, with the node options of one of the profiles, and
+ * grown by one to three. Then one of these happens:
+ *
+ *   RESTART  founders restart on empty disks with their original options
+ *   MEETING  they do so while the others are down or cut off, and found a second cluster, which may
+ *            grow; the two meet, nodes lose power, and the operator keeps one of them
+ *   NEVER    likewise, but the founders are forbidden to found a cluster
+ *   RECOVER  the cluster is recovered from one node, and the abandoned nodes are started again and
+ *            again
+ *   RECREATE all nodes are emptied in turn. A leaderless profile ends in one cluster that serves
+ *   ABSENT   likewise, but one member is down or cut off with its data. No cluster is founded until
+ *            it is emptied too, and then only by a leaderless profile
+ *   RETURN   all nodes have --auto-join, and the cluster is recovered from any one. The others
+ *            return empty, lose power and messages, and must all join it under new numbers
+ */
+#ifndef Q_SIM_SCENARIO_DOUBLE_BOOTSTRAP_H
+#define Q_SIM_SCENARIO_DOUBLE_BOOTSTRAP_H
+
+#include "sim/check/violation.h"
+
+enum refounding_plot {
+    REFOUNDING_RESTART,
+    REFOUNDING_MEETING,
+    REFOUNDING_NEVER,
+    REFOUNDING_RECOVER,
+    REFOUNDING_RECREATE,
+    REFOUNDING_ABSENT,
+    REFOUNDING_RETURN,
+    REFOUNDING_PLOTS
+};
+
+enum refounding_profile {
+    REFOUNDING_PLAIN,
+    REFOUNDING_RAFT_KEYS,
+    REFOUNDING_RING,
+    REFOUNDING_SHARDED,
+    REFOUNDING_PARTITIONED,
+    REFOUNDING_PROFILES
+};
+
+void refounding_run(uint64_t seed,
+                    enum refounding_plot plot,
+                    enum refounding_profile profile,
+                    struct violation *violation);
+/* Runs one of them for some seeds. */
+void refounding_judge(uint64_t seed, struct violation *violation);
+
+#endif

@@ -1,0 +1,181 @@
+#include "sim/scenario/new_addresses.h"
+
+#include "base/err.h"
+#include "base/os/heap.h"
+#include "base/prng.h"
+#include "db/reply.h"
+#include "sim/world/clock.h"
+#include "sim/world/draw.h"
+#include "sim/world/testnet_storage.h"
+
+#include <string.h>
+
+#define CHECKER     "new_addresses"
+#define ONE_SEED_IN 16
+#define ROUNDS      2
+#define PATIENCE_MS 60000
+
+struct scenario {
+    struct violation *violation; /* Borrowed. */
+    struct prng prng;
+    node_id count;
+    struct ward_storage storage[SIM_NODES_MAX + 1];
+    struct ward ward;
+};
+
+struct call {
+    struct node_request request;
+    bool is_answered;
+    bool is_done;
+    uint8_t value;
+};
+
+/* With the list of everybody's present address. */
+static void start(struct scenario *scenario, node_id id)
+{
+    struct ward *ward = &scenario->ward;
+    ward_list_addresses(ward);
+    ward_power_on(ward, id, &scenario->storage[id], &scenario->prng, scenario->violation, CHECKER);
+}
+
+static void run_for(struct scenario *scenario, uint64_t ms)
+{
+    for (uint64_t i = 0; i < ms && !scenario->violation->found; i++) {
+        ward_step(&scenario->ward);
+    }
+    for (node_id id = 1; id <= scenario->count && !scenario->violation->found; id++) {
+        const char *error = "";
+        if (ward_node(&scenario->ward, id) != NULL &&
+            node_health(ward_node(&scenario->ward, id)->ctx, &error) != Q_OK) {
+            violation_report(scenario->violation, CHECKER, "node %u stops: %s", id, error);
+        }
+    }
+}
+
+static bool knows_all(const struct scenario *scenario, node_id at)
+{
+    const struct node *node = ward_node(&scenario->ward, at);
+    bool knows = node_takes_part(node->groups) && node_self(node->ctx) == at &&
+                 node_map(node->ctx)->node_count == scenario->count;
+    for (node_id id = 1; id <= scenario->count && knows; id++) {
+        char address[NODE_ADDRESS_SIZE_MAX];
+        ward_address(&scenario->ward, id, address);
+        const struct cluster_node *member = cluster_map_node(node_map(node->ctx), id);
+        knows = member != NULL && strcmp(member->peer.text, address) == 0;
+    }
+    return knows;
+}
+
+static void await_addresses(struct scenario *scenario)
+{
+    const uint64_t until_ms = scenario->ward.now_ms + PATIENCE_MS;
+    for (node_id id = 1; id <= scenario->count; id++) {
+        while (!scenario->violation->found && !knows_all(scenario, id)) {
+            run_for(scenario, 20);
+            if (scenario->ward.now_ms >= until_ms) {
+                violation_report(scenario->violation, CHECKER,
+                                 "node %u never takes part with everybody's address", id);
+            }
+        }
+    }
+}
+
+static void answered(struct node_request *request, struct bytes reply)
+{
+    struct call *call = request->owner;
+    struct reader r = reader_of(reply);
+    struct reply_item item = {.kind = REPLY_ERROR};
+    (void)reply_read(&r, &item); /* What is malformed counts as an error. */
+    call->is_answered = true;
+    call->is_done = item.kind != REPLY_ERROR;
+    call->value = item.kind == REPLY_BULK && item.bytes.size == 1 ? item.bytes.data[0] : 0;
+}
+
+/* Repeats a SET or GET of the round's key until it is done. Returns the value that was read. */
+static uint8_t insist(struct scenario *scenario, node_id at, enum op op, uint8_t round)
+{
+    const uint64_t until_ms = scenario->ward.now_ms + PATIENCE_MS;
+    const struct bytes args[] = {bytes_of(&round, 1), bytes_of(&round, 1)};
+    struct call call = {0};
+    while (!call.is_done && !scenario->violation->found) {
+        call = (struct call){.request = {.done = answered, .owner = &call}};
+        call.request.request =
+            (struct request){.op = op, .args = args, .arg_count = op == OP_SET ? 2 : 1};
+        router_submit(ward_node(&scenario->ward, at)->router, &call.request);
+        do {
+            run_for(scenario, 10);
+        } while (!call.is_answered && !scenario->violation->found);
+        router_cancel(ward_node(&scenario->ward, at)->router, &call.request);
+        if (!call.is_done && scenario->ward.now_ms >= until_ms) {
+            violation_report(scenario->violation, CHECKER, "node %u never serves", at);
+        }
+    }
+    return call.value;
+}
+
+static void move_some(struct scenario *scenario, uint8_t network)
+{
+    struct prng *prng = &scenario->prng;
+    const bool moves_all = prng_chance(prng, 1, 2);
+    for (node_id id = 1; id <= scenario->count; id++) {
+        if (moves_all || prng_chance(prng, 2, 3)) {
+            ward_power_off(&scenario->ward, id, &scenario->storage[id]);
+            scenario->ward.places[id].network = network;
+        }
+    }
+    scenario->ward.loss_percent = (uint32_t)prng_below(prng, 2) * 10;
+    for (node_id id = 1; id <= scenario->count && !scenario->violation->found; id++) {
+        if (ward_node(&scenario->ward, id) == NULL) {
+            start(scenario, id);
+            run_for(scenario, draw_below_or_zero(prng, 2500));
+        }
+    }
+    const node_id victim = (node_id)prng_between(prng, 1, scenario->count);
+    if (prng_chance(prng, 1, 2) && !scenario->violation->found) {
+        ward_power_off(&scenario->ward, victim, &scenario->storage[victim]);
+        start(scenario, victim);
+    }
+}
+
+static void play(struct scenario *scenario)
+{
+    for (node_id id = 1; id <= scenario->count; id++) {
+        start(scenario, id);
+    }
+    await_addresses(scenario);
+    for (uint8_t round = 1; round <= ROUNDS && !scenario->violation->found; round++) {
+        (void)insist(scenario, 1, OP_SET, round);
+        move_some(scenario, round);
+        await_addresses(scenario);
+        scenario->ward.loss_percent = 0;
+        for (node_id id = 1; id <= scenario->count; id++) {
+            if (insist(scenario, id, OP_GET, round) != round && !scenario->violation->found) {
+                violation_report(scenario->violation, CHECKER, "node %u lacks write %u", id, round);
+            }
+        }
+    }
+}
+
+void new_addresses_judge(uint64_t seed, struct violation *violation)
+{
+    struct prng prng;
+    prng_init(&prng, seed ^ UINT64_C(0x4144445253000001));
+    if (!prng_chance(&prng, 1, ONE_SEED_IN)) {
+        return;
+    }
+    struct scenario *scenario = heap_alloc(sizeof *scenario);
+    scenario->violation = violation;
+    scenario->count = prng_chance(&prng, 1, 2) ? 3 : 5;
+    struct node_options options = ward_default_options();
+    options.address_count = scenario->count;
+    options.seed = prng_next(&prng);
+    options.rejoin = true;
+    for (node_id id = 1; id <= scenario->count; id++) {
+        ward_storage_init(&scenario->storage[id], &prng);
+    }
+    scenario->prng = prng;
+    ward_init(&scenario->ward, &options, SIM_WALL_BASE_MS);
+    play(scenario);
+    ward_tear_down(&scenario->ward, scenario->storage);
+    heap_free(scenario);
+}

@@ -1,0 +1,17 @@
+/* A scenario of its own, run after some seeds: a minority of the nodes has disks that are too small
+ * for what clients write to a Raft and a leaderless keyspace. Then most keys are deleted or
+ * expire.
+ *
+ * No disk may overflow. While the live data does not fit, those nodes wait and say how much space
+ * they need. Afterwards they return by themselves, with every acknowledged write. Power cuts,
+ * partitions and delays aim at the steps of each drop, which sim/check/drops.h judges.
+ */
+#ifndef Q_SIM_SCENARIO_SMALL_DISKS_H
+#define Q_SIM_SCENARIO_SMALL_DISKS_H
+
+#include "sim/check/violation.h"
+
+/* Runs the scenario of that seed. Returns the number of dropped replicas. */
+uint64_t small_disks_run(uint64_t seed, struct violation *violation);
+
+#endif

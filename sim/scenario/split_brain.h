@@ -1,0 +1,17 @@
+/* A scenario of its own, run after some seeds: most nodes of a cluster restart with empty disks.
+ *
+ * The main run never loses a majority of the disks, and always boots with all listed nodes. Here a
+ * cluster forms in either bootstrap mode, and all nodes but one are wiped. The survivor may have
+ * taken its seat late (under its own number, and only once), may be a
+ * node that joined later, may stall before it answers, and may die after one node has heard it;
+ * that node may lose power. No second cluster may form, and every waiting node must say why it
+ * waits.
+ */
+#ifndef Q_SIM_SCENARIO_SPLIT_BRAIN_H
+#define Q_SIM_SCENARIO_SPLIT_BRAIN_H
+
+#include "sim/check/violation.h"
+
+void split_brain_judge(uint64_t seed, struct violation *violation);
+
+#endif

@@ -1,0 +1,18 @@
+/* A scenario of its own, run after some seeds: silent damage that spreads within a Raft replica.
+ *
+ * A key's version changes on one replica, which may be the leader. A command that compares or
+ * stores that version then has another effect there, and the key is overwritten, so that only the
+ * consequences remain. The checker `spreading_damage` demands that this replica, and no other, is
+ * fenced, and that all states end up equal.
+ *
+ * Clients may get wrong replies meanwhile, so the main run, which checks them, cannot do this.
+ */
+#ifndef Q_SIM_SCENARIO_SPREADING_DAMAGE_H
+#define Q_SIM_SCENARIO_SPREADING_DAMAGE_H
+
+#include "sim/check/violation.h"
+
+/* Runs the scenario of that seed. */
+void spreading_damage_run(uint64_t seed, struct violation *violation);
+
+#endif

@@ -1,0 +1,48 @@
+/* The archiver's base: row cuts of group 0 and, under a pause, of the default keyspace. */
+#ifndef Q_SIM_WORKLOAD_ADMIN_ARCHIVER_BASE_H
+#define Q_SIM_WORKLOAD_ADMIN_ARCHIVER_BASE_H
+
+#include "node/control/backup/backup_snapshot.h"
+#include "node/router/cross_shard/pause.h"
+#include "sim/check/archive.h"
+
+struct host;
+
+enum base_step { BASE_NONE, BASE_PAUSE, BASE_CUT, BASE_RESUME, BASE_READ, BASE_DONE };
+
+/* Zeroed but for the first two fields. */
+struct archiver_base {
+    struct world *world;
+    struct prng *prng;
+    enum base_step step;
+    uint64_t begin_at_us;
+    struct archive_base taken;
+    uint64_t keyspace_changed;
+    struct base_cut {
+        group_id group;
+        struct host *host;
+        uint64_t id;
+    } cuts[SIM_GROUPS_MAX];
+    size_t cut_count;
+    size_t place;
+    bool has_failed;
+    struct host *pauser;
+    struct host *host; /* Whose answer is awaited; NULL = nobody's. */
+    uint64_t incarnation;
+    struct write_pause pause;
+    struct cut_opening opening;
+    struct cut_page page;
+};
+
+/* Includes a host with a damaged disk, which may still lead a group. */
+bool archiver_can_read_log(const struct host *host);
+/* For bases and reports, which a damaged disk could falsify or lose. */
+bool archiver_can_reach(const struct host *host);
+/* NULL if the one that was drawn cannot be reached. */
+struct host *archiver_pick_host(struct world *world, struct prng *prng);
+
+/* Goes on taking the base. Returns whether that is under way. */
+bool archiver_base_step(struct archiver_base *base);
+void archiver_base_discard(struct archiver_base *base);
+
+#endif

@@ -1,0 +1,110 @@
+#include "sim/workload/commands/functions.h"
+
+#include "sim/world/world.h"
+
+#define CHANGES 12
+#define CALLS   24
+/* Longer than a lease on the catalog lasts with the slowest clock. */
+#define LEASE_US (1500 * MILLISECOND)
+
+/* ---- changes ---- */
+
+static void send_change(struct actor *actor)
+{
+    struct functions *functions = &actor->world->functions;
+    if (!actor_has_version_3(actor) || functions->change_count == FUNCTION_CHANGES_MAX) {
+        return;
+    }
+    const uint32_t number = functions->change_count++;
+    const bool deletes = prng_chance(&actor->prng, 1, 6);
+    functions->changes[number] = (struct function_change){FUNCTION_CHANGE_UNKNOWN, deletes};
+    if (deletes) {
+        actor_say(actor, "FUNCTION FLUSH");
+    } else {
+        /* Spaces would separate words of the command. */
+        actor_say(actor,
+                  "FUNCTION LOAD REPLACE #!lua\tname=library\nredis.register_function{"
+                  "function_name='number',flags={'no-writes'},callback=function()return(%u)end}",
+                  number);
+    }
+    actor_wake_after(functions->caller, 0);
+}
+
+static void hear_change(struct actor *actor, uint32_t at, const struct resp_reply *reply)
+{
+    (void)at;
+    struct functions *functions = &actor->world->functions;
+    struct function_change *change = &functions->changes[functions->change_count - 1];
+    if (reply->kind == (change->deletes ? RESP_STATUS : RESP_BULK)) {
+        change->outcome = FUNCTION_CHANGE_DONE;
+        functions->acknowledged = functions->change_count - 1;
+        actor_wake_after(functions->caller, 0);
+    } else if (resp_is_refusal(reply)) {
+        change->outcome = FUNCTION_CHANGE_REFUSED;
+    } else if (!resp_is_error(reply, "OUTCOMEUNKNOWN ")) {
+        actor_complain(actor, reply);
+    }
+}
+
+/* ---- calls ---- */
+
+static void send_call(struct actor *actor)
+{
+    if (actor_has_version_3(actor)) {
+        actor->world->functions.expected = actor->world->functions.acknowledged;
+        const unsigned tag = (unsigned)prng_below(&actor->prng, 8);
+        actor_say(actor, "%s number 1 {f%u}",
+                  prng_chance(&actor->prng, 1, 2) ? "FCALL" : "FCALL_RO", tag);
+    }
+}
+
+static bool may_be_seen(const struct functions *functions, uint32_t number)
+{
+    const struct function_change *change = &functions->changes[number];
+    return change->outcome == FUNCTION_CHANGE_UNKNOWN ||
+           (change->outcome == FUNCTION_CHANGE_DONE && number >= functions->expected);
+}
+
+static void hear_call(struct actor *actor, uint32_t at, const struct resp_reply *reply)
+{
+    (void)at;
+    struct functions *functions = &actor->world->functions;
+    /* The lease assumes that no monotonic clock stops (docs/decisions/0101). */
+    const uint64_t resumed_us = actor->world->hosts[actor->connection.host].clock.resumed_us;
+    if (resumed_us != 0 && actor->sent_us < resumed_us + LEASE_US) {
+        functions->expected = 0;
+    }
+    const bool is_missing = resp_is_error(reply, "ERR Function not found");
+    if (!is_missing && reply->kind != RESP_INTEGER) {
+        if (!resp_is_refusal(reply) && !resp_is_error(reply, "OUTCOMEUNKNOWN ")) {
+            actor_complain(actor, reply);
+        }
+        return;
+    }
+    for (uint32_t i = 0; i < functions->change_count; i++) {
+        const bool fits = is_missing ? functions->changes[i].deletes : reply->integer == i;
+        if (fits && may_be_seen(functions, i)) {
+            return;
+        }
+    }
+    violation_report(&actor->world->violation, "functions",
+                     "node %u answered a call with '%.*s' after change %u was acknowledged",
+                     actor->connection.host, (int)reply->text.size, (const char *)reply->text.data,
+                     functions->expected);
+}
+
+void functions_init(struct world *world)
+{
+    static const struct actor_role LOADER = {
+        .name = "function loader", .act = send_change, .hear = hear_change};
+    static const struct actor_role CALLER = {
+        .name = "function caller", .act = send_call, .hear = hear_call};
+    if (!world->options.functions) {
+        return;
+    }
+    world->functions = (struct functions){.changes = {{FUNCTION_CHANGE_DONE, true}},
+                                          .change_count = 1,
+                                          .caller = &world->actors.all[world->actors.count]};
+    actors_add(world, &CALLER, 0, CALLS);
+    actors_add(world, &LOADER, 0, CHANGES);
+}

@@ -1,0 +1,29 @@
+/* Two actors: one runs scripts that are suspended many times, and the other kills them.
+ *
+ * Each script adds a bit of its own to two counters, with a loop in between.
+ * The counters must always be equal, a script that was killed must never appear in them, and a
+ * KILL that succeeds must have a victim. The scripts are functions, and the command is FUNCTION
+ * KILL, so that the scripts of other workloads are spared.
+ */
+#ifndef Q_SIM_WORKLOAD_COMMANDS_SCRIPT_KILL_H
+#define Q_SIM_WORKLOAD_COMMANDS_SCRIPT_KILL_H
+
+#include "sim/workload/actor.h"
+
+#define KILLER_KILLS_MAX 64
+
+struct killer {
+    struct actor *actor;
+    uint32_t run_count;
+    uint64_t seen;       /* A bit for each run that has taken effect. */
+    uint64_t undone;     /* A bit for each run that was killed or refused. */
+    uint64_t candidates; /* The runs that the KILL in flight may end. */
+    /* For each KILL that succeeded, the runs of which at least one must not take effect. */
+    uint64_t victims[KILLER_KILLS_MAX];
+    uint32_t victim_count;
+    bool is_loaded;
+};
+
+void killer_init(struct world *world);
+
+#endif

@@ -1,0 +1,156 @@
+#include "sim/workload/commands/swap_db.h"
+
+#include "front/resp/commands/swap_gate.h"
+#include "sim/world/world.h"
+
+#define SWAPS 20
+#define READS 20
+/* During a swap, for at most so long, readers hardly pause. */
+#define EAGER_US (100 * MILLISECOND)
+/* A gate's time limit, less a margin for clocks that run fast. */
+#define GATE_US (SWAP_CLOSED_MS_MAX * MILLISECOND / 2)
+
+static uint64_t count_processes(const struct world *world)
+{
+    uint64_t count = 0;
+    for (node_id id = 1; id <= SIM_NODES_MAX; id++) {
+        count += world->hosts[id].incarnation;
+    }
+    return count;
+}
+
+/* ---- swapping ---- */
+
+static void wake_soon(struct actor *reader)
+{
+    actor_wake_after(reader, prng_below(&reader->prng, 2 * MILLISECOND));
+}
+
+static void wake_readers(struct swapper *swapper)
+{
+    for (size_t i = 0; i < SWAP_READERS; i++) {
+        wake_soon(&swapper->readers[i]);
+    }
+}
+
+static void act_as_swapper(struct actor *actor)
+{
+    struct swapper *swapper = &actor->world->swapper;
+    if (!actor_has_version_3(actor) || swapper->is_in_doubt) {
+        return;
+    }
+    if (swapper->marked_count == 2) {
+        actor_say(actor, "SWAPDB %u %u", SWAPPER_DATABASE, SWAPPER_DATABASE + 1);
+        swapper->is_swapping = true;
+        swapper->begun++;
+        swapper->begun_us = actor->world->now_us;
+        swapper->processes = count_processes(actor->world);
+        wake_readers(swapper);
+    } else if (actor->is_greeted) {
+        /* With NX, an attempt that takes effect late changes nothing. */
+        actor_say(actor, "SET side %u NX", swapper->marked_count);
+    } else {
+        actor_say(actor, "SELECT %u", SWAPPER_DATABASE + swapper->marked_count);
+    }
+}
+
+static void lose_swapper(struct actor *actor)
+{
+    struct swapper *swapper = &actor->world->swapper;
+    swapper->is_in_doubt = swapper->is_swapping;
+    swapper->is_swapping = false;
+}
+
+static void hear_as_swapper(struct actor *actor, uint32_t at, const struct resp_reply *reply)
+{
+    (void)at;
+    struct swapper *swapper = &actor->world->swapper;
+    const bool is_error = reply->kind == RESP_ERROR;
+    if (!swapper->is_swapping) {
+        if (!is_error) {
+            swapper->marked_count += actor->is_greeted ? 1 : 0;
+            actor->is_greeted = !actor->is_greeted;
+        }
+        return;
+    }
+    swapper->is_swapping = false;
+    if (!is_error) {
+        swapper->visible = swapper->begun;
+        wake_readers(swapper);
+    } else if (resp_is_error(reply, "OUTCOMEUNKNOWN ")) {
+        swapper->is_in_doubt = true;
+    } else if (--swapper->begun < swapper->seen) {
+        violation_report(&actor->world->violation, "swap", "a SWAPDB that a read saw was refused");
+    }
+}
+
+/* ---- reading ---- */
+
+static bool gates_hold(const struct world *world)
+{
+    const struct swapper *swapper = &world->swapper;
+    return swapper->is_swapping && world->now_us < swapper->begun_us + GATE_US &&
+           swapper->processes == count_processes(world);
+}
+
+static void act_as_reader(struct actor *actor)
+{
+    struct swapper *swapper = &actor->world->swapper;
+    if (!actor_has_version_3(actor) || swapper->marked_count < 2) {
+        return;
+    }
+    if (actor->is_greeted) {
+        swapper->visible_at_read[actor->number] =
+            gates_hold(actor->world) && swapper->seen > swapper->visible ? swapper->seen
+                                                                         : swapper->visible;
+        actor_say(actor, "GET side LEVEL linearizable");
+    } else {
+        actor_say(actor, "SELECT %u", SWAPPER_DATABASE);
+    }
+}
+
+/* After n swaps, the first database has the side n % 2. */
+static void judge(struct actor *actor, uint32_t side)
+{
+    struct swapper *swapper = &actor->world->swapper;
+    const uint32_t least = swapper->visible_at_read[actor->number];
+    if (side == least % 2) {
+        return;
+    }
+    if (least >= swapper->begun) {
+        violation_report(&actor->world->violation, "swap",
+                         "node %u shows side %u of the databases after %u swaps",
+                         actor->connection.host, side, least);
+    } else if (least + 1 == swapper->begun) {
+        swapper->seen = swapper->begun;
+    }
+}
+
+static void hear_as_reader(struct actor *actor, uint32_t at, const struct resp_reply *reply)
+{
+    (void)at;
+    const struct swapper *swapper = &actor->world->swapper;
+    actor->is_greeted |= reply->kind == RESP_STATUS;
+    if (reply->kind == RESP_BULK) {
+        judge(actor, bytes_equal(reply->text, bytes_of_text("1")));
+    }
+    if (swapper->is_swapping && actor->world->now_us < swapper->begun_us + EAGER_US) {
+        wake_soon(actor);
+    }
+}
+
+void swapper_init(struct world *world)
+{
+    static const struct actor_role SWAPPER = {
+        .name = "swapper", .act = act_as_swapper, .hear = hear_as_swapper, .lose = lose_swapper};
+    static const struct actor_role READER = {
+        .name = "swap reader", .act = act_as_reader, .hear = hear_as_reader};
+    if (!world->options.swapper || world->options.database >= SWAPPER_DATABASE) {
+        return;
+    }
+    actors_add(world, &SWAPPER, 0, SWAPS);
+    world->swapper.readers = &world->actors.all[world->actors.count];
+    for (uint32_t i = 0; i < SWAP_READERS; i++) {
+        actors_add(world, &READER, i, READS);
+    }
+}

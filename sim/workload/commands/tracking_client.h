@@ -1,0 +1,26 @@
+/* Client-side caching: one actor increments keys, and others cache them under CLIENT TRACKING.
+ *
+ * When a read shows that a cached value is outdated, the node owes an invalidation or a flush. In
+ * the closing phase every cached key is read again, and no debt may stay open.
+ */
+#ifndef Q_SIM_WORKLOAD_COMMANDS_TRACKING_CLIENT_H
+#define Q_SIM_WORKLOAD_COMMANDS_TRACKING_CLIENT_H
+
+#include "sim/workload/actor.h"
+
+#define CACHERS     2
+#define CACHED_KEYS 48
+
+struct cacher {
+    struct cached_value {
+        int64_t value;        /* 0 = the key did not exist. */
+        uint64_t outdated_us; /* When a read showed another value; 0 = none has. */
+        bool is_cached;
+        bool is_checked; /* In the closing phase. */
+    } keys[CACHED_KEYS];
+    uint32_t asked; /* The key of the GET in flight; CACHED_KEYS = another command. */
+};
+
+void cachers_init(struct world *world);
+
+#endif

@@ -1,0 +1,466 @@
+#include "sim/workload/transactions/cross_shard.h"
+
+#include "node/router/keyspaces.h"
+#include "sim/world/world.h"
+
+#include <stdio.h>
+
+#define ALL_LISTS   ((1U << SERIAL_LISTS) - 1)
+#define REPEATS_MAX 3
+#define SET_SIZE    300
+#define PAUSE_MS    1000
+#define STIR_US     (20 * MILLISECOND)
+#define PAUSE_COUNT 8
+
+/* Words are separated by spaces, so scripts use tabs. ARGV: the transaction's number, and then a
+ * letter and a key for each step. */
+static const char LISTS_SCRIPT[] =
+    "local\tr={}\tfor\ti=2,#ARGV,2\tdo\tif\tARGV[i]=='r'\tthen\t"
+    "r[#r+1]=redis.call('LRANGE',ARGV[i+1],0,-1)\tr[#r+1]='|'\t"
+    "else\tredis.call('RPUSH',ARGV[i+1],ARGV[1])\tend\tend\treturn\tr";
+static const char RENAME_SCRIPT[] =
+    "for\ti=0,2\tdo\tif\tredis.call('EXISTS','xs'..i)==1\tthen\t"
+    "redis.call('SPOP','xs'..i)\tif\tARGV[2]:byte(-1)%2==0\tor\t'xs'..i==KEYS[1]\tthen\t"
+    "redis.call('RENAME','xs'..i,KEYS[1])\t"
+    "else\tredis.call('COPY','xs'..i,KEYS[1])\tredis.call('DEL','xs'..i)\tend\t"
+    "return\tredis.call('SADD',KEYS[1],ARGV[2])\tend\tend\t"
+    "for\ti=1,ARGV[1]\tdo\tredis.call('SADD',KEYS[1],'m'..i)\tend\treturn\t1";
+static const char COUNT_SCRIPT[] = "local\tn=0\tfor\ti=0,2\tdo\t"
+                                   "for\tj=1,4\tdo\tn=n+redis.call('SISMEMBER','xs'..i,j)\tend\t"
+                                   "n=n+#redis.call('SMEMBERS','xs'..i)\tend\treturn\tn";
+
+static const char SUM_SCRIPT[] = "return\tredis.call('MGET','xa',unpack(redis.call('KEYS','xa?')))";
+
+static struct crosser *crosser_of(const struct actor *actor)
+{
+    return &actor->world->crossers.all[actor->number];
+}
+
+static bool is_on_lists(const struct crosser *crosser)
+{
+    return crosser->kind <= CROSSING_PLAIN;
+}
+
+/* ---- asking ---- */
+
+static uint32_t draw_lists(struct prng *prng)
+{
+    const uint32_t first = 1U << prng_below(prng, SERIAL_LISTS);
+    return first | 1U << prng_below(prng, SERIAL_LISTS);
+}
+
+static void draw(struct actor *actor)
+{
+    static const enum crossing KINDS[] = {
+        CROSSING_MULTI,    CROSSING_MULTI,    CROSSING_MULTI,  CROSSING_SCRIPT,   CROSSING_SCRIPT,
+        CROSSING_PLAIN,    CROSSING_PLAIN,    CROSSING_PLAIN,  CROSSING_AUDIT,    CROSSING_AUDIT,
+        CROSSING_TRANSFER, CROSSING_TRANSFER, CROSSING_RENAME, CROSSING_COUNT_SET};
+    struct world *world = actor->world;
+    struct prng *prng = &actor->prng;
+    struct crosser *crosser = crosser_of(actor);
+    *crosser = (struct crosser){.kind = KINDS[prng_below(prng, sizeof KINDS / sizeof KINDS[0])]};
+    const bool writes = prng_chance(prng, 2, 3);
+    if (world->phase != PHASE_FIRE) {
+        *crosser = (struct crosser){.kind = CROSSING_PLAIN,
+                                    .reads = 1U << world->crossers.closing_list,
+                                    .is_closing = true};
+    } else if (world->crossers.step != PAUSE_NONE && prng_chance(prng, 2, 3)) {
+        crosser->kind = CROSSING_TRANSFER; /* The pause checks the accounts. */
+    } else if (crosser->kind == CROSSING_PLAIN) {
+        *(writes ? &crosser->appends : &crosser->reads) = 1U << prng_below(prng, SERIAL_LISTS);
+    } else if (is_on_lists(crosser)) {
+        crosser->appends = writes ? draw_lists(prng) : 0;
+        crosser->reads = !writes ? ALL_LISTS : prng_chance(prng, 1, 2) ? draw_lists(prng) : 0;
+        crosser->hidden = (uint32_t)prng_below(prng, SERIAL_LISTS + 1);
+    }
+    if (is_on_lists(crosser)) {
+        crosser->number = serial_begin(&world->crossers.serial, world->now_us, crosser->appends);
+    }
+    if (crosser->appends != 0 && prng_chance(prng, 1, 3)) {
+        (void)snprintf(crosser->request_id, sizeof crosser->request_id, "%llu-x%u",
+                       (unsigned long long)(SIM_WALL_BASE_MS + world->now_us / MILLISECOND),
+                       crosser->number);
+    }
+}
+
+/* The words that give a command its request id. */
+static const char *with_id(const struct crosser *crosser, char text[80])
+{
+    (void)snprintf(text, 80, "Q.WITH REQID %s ", crosser->request_id);
+    return crosser->request_id[0] != '\0' ? text : "";
+}
+
+static void say_multi(struct actor *actor, const struct crosser *crosser)
+{
+    char id[80];
+    actor_say(actor, "MULTI");
+    for (uint32_t list = 0; list < SERIAL_LISTS; list++) {
+        if ((crosser->reads >> list & 1) != 0) {
+            actor_say(actor, "LRANGE xl%u 0 -1", list);
+            actor_say(actor, "ECHO |");
+        }
+    }
+    for (uint32_t list = 0; list < SERIAL_LISTS; list++) {
+        if ((crosser->appends >> list & 1) != 0) {
+            actor_say(actor, "RPUSH xl%u %u", list, crosser->number);
+        }
+    }
+    actor_say(actor, "%sEXEC", with_id(crosser, id));
+}
+
+static void say_script(struct actor *actor, const struct crosser *crosser)
+{
+    struct buf keys = {0};
+    struct buf steps = {0};
+    uint32_t key_count = 0;
+    for (uint32_t list = 0; list < SERIAL_LISTS; list++) {
+        const bool reads = (crosser->reads >> list & 1) != 0;
+        const bool appends = (crosser->appends >> list & 1) != 0;
+        if ((reads || appends) && list >= crosser->hidden) {
+            buf_append_format(&keys, " xl%u", list);
+            key_count++;
+        }
+        if (reads) {
+            buf_append_format(&steps, " r xl%u", list);
+        }
+        if (appends) {
+            buf_append_format(&steps, " a xl%u", list);
+        }
+    }
+    char id[80];
+    actor_say(actor, "%s%s %s %u%.*s %u%.*s", with_id(crosser, id),
+              crosser->appends != 0 ? "EVAL" : "EVAL_RO", LISTS_SCRIPT, key_count,
+              (int)buf_size(&keys), (const char *)buf_bytes(&keys).data, crosser->number,
+              (int)buf_size(&steps), (const char *)buf_bytes(&steps).data);
+    buf_deinit(&keys);
+    buf_deinit(&steps);
+}
+
+static void say_plain(struct actor *actor, const struct crosser *crosser)
+{
+    char id[80];
+    const int list = __builtin_ctz(crosser->reads | crosser->appends);
+    if (crosser->reads != 0) {
+        actor_say(actor, "LRANGE xl%d 0 -1", list);
+    } else {
+        actor_say(actor, "%sRPUSH xl%d %u", with_id(crosser, id), list, crosser->number);
+    }
+}
+
+static void say_transfer(struct actor *actor)
+{
+    const unsigned amount = (unsigned)prng_between(&actor->prng, 1, 1000);
+    if (prng_chance(&actor->prng, 1, 4)) {
+        actor_say(actor, "WATCH xa0 xa1");
+    }
+    actor_say(actor, "MULTI");
+    actor_say(actor, "DECRBY xa%u %u", (unsigned)prng_below(&actor->prng, CROSSER_ACCOUNTS),
+              amount);
+    actor_say(actor, "INCRBY xa%u %u", (unsigned)prng_below(&actor->prng, CROSSER_ACCOUNTS),
+              amount);
+    actor_say(actor, "EXEC");
+}
+
+static void say_audit(struct actor *actor)
+{
+    if (prng_chance(&actor->prng, 1, 5)) {
+        actor_say(actor, "EVAL_RO %s 0", SUM_SCRIPT);
+    } else {
+        actor_say(actor, "MGET xa0 xa1 xa2 xa3 xa4");
+    }
+}
+
+/* In MULTI, lookups of absent members make the coordinator prefetch pages. */
+static void say_rename(struct actor *actor)
+{
+    const unsigned long long name = prng_next(&actor->prng);
+    actor_say(actor, "EVAL %s 1 xs%u %d n%llu", RENAME_SCRIPT,
+              (unsigned)prng_below(&actor->prng, 3), SET_SIZE, name);
+}
+
+static void say_count(struct actor *actor)
+{
+    if (actor->number % 2 == 0) {
+        actor_say(actor, "EVAL_RO %s 0", COUNT_SCRIPT);
+        return;
+    }
+    actor_say(actor, "MULTI");
+    for (unsigned i = 0; i < 3; i++) {
+        actor_say(actor, "SINTERCARD 1 xs%u", i);
+        actor_say(actor, "SISMEMBER xs%u m200x", i);
+        actor_say(actor, "SISMEMBER xs%u m270x", i);
+    }
+    actor_say(actor, "EXEC");
+}
+
+/* The last reads begin when all other transactions are over. Each takes one list: on slow links,
+ * the pages of all lists take more rounds than a request has time for. */
+static bool has_work(const struct actor *actor)
+{
+    const struct world *world = actor->world;
+    for (uint32_t i = 0; i < world->actors.count; i++) {
+        const struct actor *other = &world->actors.all[i];
+        if (other != actor && other->role == actor->role && other->replies_due > 0) {
+            return false;
+        }
+    }
+    return actor->number == 0 && world->crossers.closed_count < SERIAL_LISTS &&
+           buf_size(&world->crossers.serial.transactions) > 0;
+}
+
+/* A transaction is at risk between its decision and its last commit, which is a short time. */
+static void stir_another(struct actor *actor)
+{
+    const struct world *world = actor->world;
+    if (world->phase == PHASE_FIRE && prng_chance(&actor->prng, 2, 3)) {
+        struct actor *first = actor - actor->number;
+        const uint64_t other =
+            actor->number + prng_between(&actor->prng, 1, world->options.crosser_count);
+        actor_wake_after(first + other % world->options.crosser_count,
+                         prng_below(&actor->prng, STIR_US));
+    }
+}
+
+static void act(struct actor *actor)
+{
+    const struct crosser *crosser = crosser_of(actor);
+    if (!actor_has_version_3(actor)) {
+        return;
+    }
+    if (crosser->repeat_count == 0 || actor->world->phase != PHASE_FIRE) {
+        draw(actor);
+    }
+    stir_another(actor);
+    switch (crosser->kind) {
+    case CROSSING_MULTI: say_multi(actor, crosser); return;
+    case CROSSING_SCRIPT: say_script(actor, crosser); return;
+    case CROSSING_PLAIN: say_plain(actor, crosser); return;
+    case CROSSING_TRANSFER: say_transfer(actor); return;
+    case CROSSING_AUDIT: say_audit(actor); return;
+    case CROSSING_RENAME: say_rename(actor); return;
+    case CROSSING_COUNT_SET: say_count(actor); return;
+    }
+}
+
+/* ---- hearing ---- */
+
+/* Its outcome stays unknown, unless a repeat tells it. */
+static void lose(struct actor *actor)
+{
+    struct crosser *crosser = crosser_of(actor);
+    const bool repeats = crosser->request_id[0] != '\0' && crosser->repeat_count < REPEATS_MAX;
+    crosser->repeat_count = repeats ? crosser->repeat_count + 1 : 0;
+}
+
+static struct bytes without_commas(struct bytes text)
+{
+    while (text.size > 0 && text.data[0] == ',') {
+        text = bytes_of(text.data + 1, text.size - 1);
+    }
+    while (text.size > 0 && text.data[text.size - 1] == ',') {
+        text.size--;
+    }
+    return text;
+}
+
+/* A bar follows each list, but for that of a single command. */
+static void hear_lists(struct actor *actor, struct bytes text)
+{
+    struct world *world = actor->world;
+    struct crossers *crossers = &world->crossers;
+    const struct crosser *crosser = crosser_of(actor);
+    const struct buf *order = &crossers->serial.orders[crossers->closing_list];
+    const size_t known_size = buf_size(order);
+    for (uint32_t list = 0; list < SERIAL_LISTS; list++) {
+        if ((crosser->reads >> list & 1) == 0) {
+            continue;
+        }
+        const uint8_t *bar = text.size > 0 ? memchr(text.data, '|', text.size) : NULL;
+        const size_t size = bar != NULL ? (size_t)(bar - text.data) : text.size;
+        serial_read(&crossers->serial, crosser->number, list,
+                    without_commas(bytes_of(text.data, size)), &world->violation);
+        text = bar != NULL ? bytes_of(bar + 1, text.size - size - 1) : bytes_of("", 0);
+    }
+    serial_end(&crossers->serial, crosser->number, SERIAL_DONE, world->now_us);
+    if (crosser->is_closing) {
+        const bool has_grown = buf_size(order) > known_size;
+        crossers->closed_count = has_grown ? 0 : crossers->closed_count + 1;
+        crossers->closing_list = (crossers->closing_list + 1) % SERIAL_LISTS;
+    }
+    if (crosser->is_closing && crossers->closed_count == SERIAL_LISTS) {
+        serial_check(&crossers->serial, &world->violation);
+    }
+}
+
+/* Of numbers that commas join; "(nil)" counts as 0. */
+static int64_t sum_of(struct bytes text)
+{
+    int64_t sum = 0;
+    for (size_t from = 0; from < text.size;) {
+        const uint8_t *comma = memchr(text.data + from, ',', text.size - from);
+        const size_t end = comma != NULL ? (size_t)(comma - text.data) : text.size;
+        int64_t number = 0;
+        sum += bytes_to_int64(bytes_of(text.data + from, end - from), &number) ? number : 0;
+        from = end + 1;
+    }
+    return sum;
+}
+
+/* With pages of one or two members, the rows of a script that fills the set can pass the lowest
+ * memory limit. The count of the set's members shows that such a script has done nothing. */
+static bool may_exceed_memory(const struct actor *actor)
+{
+    const struct sim_options *options = &actor->world->options;
+    return crosser_of(actor)->kind == CROSSING_RENAME && options->command_memory > 0 &&
+           options->purge_max > 0;
+}
+
+static void hear_error(struct actor *actor, const struct resp_reply *reply)
+{
+    struct crosser *crosser = crosser_of(actor);
+    const bool is_refused =
+        resp_is_refusal(reply) || resp_is_error(reply, "REQIDEXPIRED ") ||
+        resp_is_error(reply, "NOSPACE ") ||
+        (may_exceed_memory(actor) && resp_is_error(reply, "TOOBIG the request needs more")) ||
+        (crosser->has_watch_failed && resp_is_error(reply, "EXECABORT "));
+    if (resp_is_error(reply, "OUTCOMEUNKNOWN") || (is_refused && crosser->repeat_count > 0)) {
+        lose(actor);
+    } else if (!is_refused) {
+        actor_complain(actor, reply);
+    } else if (is_on_lists(crosser)) {
+        serial_end(&actor->world->crossers.serial, crosser->number, SERIAL_REFUSED, 0);
+    }
+}
+
+static void hear(struct actor *actor, uint32_t at, const struct resp_reply *reply)
+{
+    struct crosser *crosser = crosser_of(actor);
+    struct violation *violation = &actor->world->violation;
+    if (at + 1 < actor->reply_count) {
+        if (at == 0 && crosser->kind == CROSSING_TRANSFER && resp_is_refusal(reply)) {
+            crosser->has_watch_failed = true;
+        } else if (reply->kind != RESP_STATUS) {
+            actor_complain(actor, reply);
+        }
+        return;
+    }
+    if (reply->kind == RESP_ERROR) {
+        hear_error(actor, reply);
+        return;
+    }
+    crosser->repeat_count = 0;
+    const int64_t members = reply->kind == RESP_INTEGER ? reply->integer : sum_of(reply->text);
+    if (is_on_lists(crosser)) {
+        hear_lists(actor, reply->text);
+    } else if (crosser->kind == CROSSING_AUDIT && sum_of(reply->text) != 0) {
+        violation_report(violation, "serializable", "the accounts add up to %lld",
+                         (long long)sum_of(reply->text));
+    } else if (crosser->kind == CROSSING_COUNT_SET && members != 0 && members != SET_SIZE) {
+        violation_report(violation, "serializable", "the renamed set has %lld members",
+                         (long long)members);
+    }
+}
+
+/* ---- pauses ---- */
+
+static void pause_done(struct write_pause *pause)
+{
+    struct world *world = pause->owner;
+    struct crossers *crossers = &world->crossers;
+    const bool has_ended = crossers->step == PAUSE_ENDING;
+    if (has_ended && pause->is_held && crossers->sum != 0) {
+        violation_report(&world->violation, "serializable",
+                         "the accounts add up to %lld while writes are paused",
+                         (long long)crossers->sum);
+    }
+    crossers->step = pause->is_held && !has_ended ? PAUSE_READING : PAUSE_NONE;
+    crossers->read_count = 0;
+    crossers->sum = 0;
+    actor_wake_after(crossers->pauser, 1);
+}
+
+/* A pause proves nothing unless a transaction meets it. The crossers precede the pauser. */
+static void stir_a_crosser(struct actor *pauser)
+{
+    const struct world *world = pauser->world;
+    if (world->phase == PHASE_FIRE) {
+        const uint64_t delay_us = prng_below(&pauser->prng, STIR_US);
+        actor_wake_after(pauser - prng_between(&pauser->prng, 1, world->options.crosser_count),
+                         delay_us);
+    }
+}
+
+static bool pauser_has_work(const struct actor *actor)
+{
+    (void)actor;
+    return false;
+}
+
+/* A PING gives the node a turn. A pause that is left alone ends by itself. */
+static void pauser_act(struct actor *actor)
+{
+    struct crossers *crossers = &actor->world->crossers;
+    struct node *node = actor->world->hosts[actor->connection.host].node;
+    if (crossers->step == PAUSE_READING && crossers->read_count < CROSSER_ACCOUNTS) {
+        if (crossers->read_count == 0) {
+            stir_a_crosser(actor);
+        }
+        actor_say(actor, "GET xa%u", crossers->read_count);
+        return;
+    }
+    if (crossers->step == PAUSE_READING) {
+        crossers->step = PAUSE_ENDING;
+        node_pause_end(node->router, &crossers->pause);
+    } else if (crossers->step == PAUSE_NONE && actor_has_version_3(actor) &&
+               actor->world->now_us >= crossers->pause_at_us) {
+        crossers->step = PAUSE_BEGINNING;
+        stir_a_crosser(actor);
+        crossers->pause_at_us = actor->world->now_us + actor->gap_mean_us;
+        crossers->pause = (struct write_pause){.done = pause_done, .owner = actor->world};
+        node_pause_begin(node->router, &crossers->pause,
+                         node_keyspace(node->ctx, KEYSPACE_NONE)->id, PAUSE_MS);
+    }
+    actor_say(actor, "PING");
+}
+
+static void pauser_hear(struct actor *actor, uint32_t at, const struct resp_reply *reply)
+{
+    (void)at;
+    struct crossers *crossers = &actor->world->crossers;
+    if (crossers->step == PAUSE_READING && (reply->kind == RESP_BULK || reply->kind == RESP_NIL)) {
+        crossers->sum += reply->kind == RESP_BULK ? sum_of(reply->text) : 0;
+        crossers->read_count++;
+        actor_wake_after(actor, 1 + prng_below(&actor->prng, 40 * MILLISECOND));
+    }
+}
+
+void crossers_init(struct world *world)
+{
+    static const struct actor_role ROLE = {
+        .name = "crosser", .has_work = has_work, .act = act, .hear = hear, .lose = lose};
+    /* Transactions that begin together conflict. */
+    static const struct actor_role IN_STEP = {.name = "crosser",
+                                              .has_work = has_work,
+                                              .act = act,
+                                              .hear = hear,
+                                              .lose = lose,
+                                              .wakes_in_step = true};
+    static const struct actor_role PAUSER = {
+        .name = "pauser", .has_work = pauser_has_work, .act = pauser_act, .hear = pauser_hear};
+    const struct sim_options *options = &world->options;
+    for (uint32_t i = 0; i < options->crosser_count; i++) {
+        actors_add(world, options->seed % 2 == 0 ? &ROLE : &IN_STEP, i,
+                   options->operation_count / 8);
+    }
+    if (options->crosser_count > 0) {
+        actors_add(world, &PAUSER, 0, PAUSE_COUNT);
+        world->crossers.pauser = &world->actors.all[world->actors.count - 1];
+    }
+    crowd_init(world);
+}
+
+void crossers_deinit(struct world *world)
+{
+    crowd_deinit(world);
+    serial_deinit(&world->crossers.serial);
+}

@@ -1,0 +1,51 @@
+/* Clients that share a node and a counter, so that their transactions commit in groups.
+ *
+ * Each transaction takes a ticket from the shared counter, and increments a counter of its client.
+ * Tickets must be unique, and rise along a pipeline and in real time. A client's counter must match
+ * its replies, and a repeated request id must return the first ticket.
+ */
+#ifndef Q_SIM_WORKLOAD_TRANSACTIONS_GROUP_COMMIT_H
+#define Q_SIM_WORKLOAD_TRANSACTIONS_GROUP_COMMIT_H
+
+#include "sim/workload/actor.h"
+
+#define CROWD_SIZE      4
+#define CROWD_BATCH_MAX 4
+
+enum ticket_kind {
+    TICKET_MULTI,
+    TICKET_SCRIPT,  /* It does not declare the client's counter. */
+    TICKET_LISTING, /* A script that also lists keys, which no group allows. */
+    TICKET_WITH_ID,
+    TICKET_REPEAT,  /* The client's last answered id again. */
+    TICKET_WATCHED, /* After WATCH and GET of the shared counter. Alone in its batch. */
+    TICKET_AUDIT    /* Reads all counters. */
+};
+
+struct ticket_request {
+    enum ticket_kind kind;
+    uint32_t last_reply; /* Its number in the batch. */
+    uint64_t id_us;      /* Names its request id. */
+    int64_t wanted;      /* The only right ticket; 0 = unknown. */
+};
+
+struct crowd_client {
+    struct ticket_request batch[CROWD_BATCH_MAX];
+    uint32_t count;
+    uint32_t answered_count;
+    int64_t floor; /* Its next ticket is higher. */
+    int64_t done_count;
+    int64_t unknown_count;
+    struct ticket_request repeat;
+};
+
+struct crowd {
+    struct crowd_client clients[CROWD_SIZE];
+    struct buf tickets; /* All that were answered, u64 each. */
+    int64_t highest;
+};
+
+void crowd_init(struct world *world);
+void crowd_deinit(struct world *world);
+
+#endif

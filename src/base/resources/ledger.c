@@ -1,0 +1,404 @@
+#include "base/resources/ledger.h"
+
+#include "base/mark.h"
+#include "base/min_max.h"
+
+#include <string.h>
+
+/* While a grant holds a compaction back, the room is this part of its usual size: each large row
+ * that is flushed meanwhile adds to the memory of that compaction. */
+#define SMALL_ROOM_PART 16
+/* An account keeps this part of its size, or the second one while a command wants memory. For that,
+ * no account counts as larger than the third part of the capacity. */
+#define FLOOR_PART        4
+#define URGENT_FLOOR_PART 16
+#define ACCOUNT_PART      5
+/* The limits leave this part of the capacity for growth between two ticks. A compaction of that
+ * size may run beside any command. */
+#define SLACK_PART       32
+#define MEASURE_EVERY_MS 100
+/* A command counts the bytes that it asks for. The allocator's size classes add up to this part. */
+#define ROUNDING_PART 4
+/* The longest wait of a compaction for the replies and rows that a large command has left. */
+#define COMPACTION_DELAY_MS 1000
+
+/* ---- claims ---- */
+
+/* Returns `claim_count` for an unknown claim. */
+static size_t index_of(const struct memory_ledger *ledger, ledger_claim_id id)
+{
+    size_t i = 0;
+    while (i < ledger->claim_count && ledger->claims[i].id != id) {
+        i++;
+    }
+    return i;
+}
+
+static struct ledger_claim *find(struct memory_ledger *ledger, ledger_claim_id id)
+{
+    const size_t i = index_of(ledger, id);
+    return i < ledger->claim_count ? &ledger->claims[i] : NULL;
+}
+
+static struct ledger_claim *first_waiting(struct memory_ledger *ledger)
+{
+    for (size_t i = 0; i < ledger->claim_count; i++) {
+        if (!ledger->claims[i].is_granted) {
+            return &ledger->claims[i];
+        }
+    }
+    return NULL;
+}
+
+static uint64_t granted_bytes(const struct memory_ledger *ledger)
+{
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < ledger->claim_count; i++) {
+        bytes += ledger->claims[i].is_granted ? ledger->claims[i].bytes : 0;
+    }
+    return bytes;
+}
+
+/* Not for the grant of a transaction, which needs the shards of those writers to go on. */
+static bool has_small_room(const struct memory_ledger *ledger)
+{
+    for (size_t i = 0; i < ledger->claim_count && ledger->compaction_wanted > 0; i++) {
+        const struct ledger_claim *claim = &ledger->claims[i];
+        if (claim->is_granted && claim->id != ledger_claim_of(CLAIM_TRANSACTION, claim->id >> 3)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Also those that only the small room has made necessary. */
+static void drop_lapsed(struct memory_ledger *ledger)
+{
+    const uint64_t room = has_small_room(ledger) ? 0 : ledger->room;
+    for (size_t i = ledger->claim_count; i > 0; i--) {
+        struct ledger_claim *claim = &ledger->claims[i - 1];
+        if (++claim->idle_ticks > LEDGER_LAPSE_TICKS || claim->bytes <= room) {
+            ledger_release(ledger, claim->id);
+        }
+    }
+}
+
+/* ---- accounts ---- */
+
+static uint64_t used_from(const struct memory_ledger *ledger, size_t first)
+{
+    uint64_t bytes = 0;
+    for (size_t i = first; i < LEDGER_ACCOUNT_COUNT; i++) {
+        bytes += ledger->accounts[i].used;
+    }
+    return bytes;
+}
+
+static uint64_t with_rounding(uint64_t of_commands)
+{
+    return of_commands + of_commands / ROUNDING_PART;
+}
+
+static bool fits(const struct memory_ledger *ledger, uint64_t bytes)
+{
+    return used_from(ledger, 0) + bytes <= ledger->capacity;
+}
+
+/* `allocated` are the resident bytes of a command without a grant. Those with one may not have used
+ * it yet, so beside them the result is only a lower bound. */
+static void measure(struct memory_ledger *ledger, uint64_t allocated)
+{
+    struct ledger_account *other = &ledger->accounts[LEDGER_OTHER];
+    if (ledger->host.resident != NULL) {
+        const uint64_t granted = granted_bytes(ledger);
+        const uint64_t known = used_from(ledger, 0) - other->used + granted + allocated;
+        other->used = max_u64(minus_u64(ledger->host.resident(ledger->host.context), known),
+                              granted > 0 ? other->used : other->max);
+    }
+}
+
+static uint64_t floor_of(const struct memory_ledger *ledger, size_t id)
+{
+    if (id == LEDGER_COMPACTION) {
+        return ledger->capacity / SLACK_PART;
+    }
+    return min_u64(ledger->accounts[id].max, ledger->capacity / ACCOUNT_PART) /
+           (ledger->terms.is_urgent ? URGENT_FLOOR_PART : FLOOR_PART);
+}
+
+/* Each account may have what commands and the accounts before it leave. Sets the limits from
+ * the account `first` on. */
+static void set_limits(struct memory_ledger *ledger, uint64_t for_commands, size_t first)
+{
+    uint64_t left = minus_u64(ledger->capacity - ledger->capacity / SLACK_PART,
+                              used_from(ledger, LEDGER_TABLE + 1) + with_rounding(for_commands));
+    for (size_t i = 0; i <= LEDGER_TABLE; i++) {
+        left = minus_u64(left, floor_of(ledger, i));
+    }
+    for (size_t i = 0; i <= LEDGER_TABLE; i++) {
+        struct ledger_account *account = &ledger->accounts[i];
+        account->limit =
+            i < first ? account->limit : min_u64(account->max, floor_of(ledger, i) + left);
+        left = minus_u64(left, minus_u64(account->used, floor_of(ledger, i)));
+    }
+}
+
+static void set_terms(struct memory_ledger *ledger, uint64_t held, bool has_waiter)
+{
+    const uint64_t beside =
+        used_from(ledger, 0) - ledger->accounts[LEDGER_COMPACTION].used + with_rounding(held);
+    const uint64_t fitting =
+        max_u64(minus_u64(ledger->capacity, beside), floor_of(ledger, LEDGER_COMPACTION));
+    struct compaction_terms *terms = &ledger->terms;
+    terms->growth_max = held > 0 ? fitting : UINT64_MAX;
+    if (held > 0) {
+        terms->start_max = fitting;
+    } else if (ledger->compaction_due_ms != 0) {
+        const bool is_due = has_waiter || ledger->tick_at_ms > ledger->compaction_due_ms;
+        terms->start_max = is_due ? UINT64_MAX : minus_u64(fitting, ledger->room);
+    } else {
+        /* Compactions go on during the long wait for slow clients. */
+        const bool is_next = has_waiter && !ledger->accounts[LEDGER_CLIENTS].is_draining;
+        terms->start_max = is_next ? 0 : UINT64_MAX;
+    }
+}
+
+static bool is_compaction_over(const struct memory_ledger *ledger)
+{
+    const struct ledger_account *compaction = &ledger->accounts[LEDGER_COMPACTION];
+    return compaction->used > compaction->limit;
+}
+
+/* `beside` is kept free for other commands. */
+static void rebalance(struct memory_ledger *ledger, uint64_t beside)
+{
+    const struct ledger_claim *waiter = first_waiting(ledger);
+    const uint64_t held = max_u64(granted_bytes(ledger), ledger->taken);
+    ledger->terms.is_urgent = held > 0 || waiter != NULL;
+    set_limits(ledger, held + max_u64(beside, waiter != NULL ? waiter->bytes : 0), 0);
+    /* Small caches slow all shards, so they shrink only after the long waits. */
+    struct ledger_account *compaction = &ledger->accounts[LEDGER_COMPACTION];
+    compaction->is_draining = waiter != NULL && (is_compaction_over(ledger) ||
+                                                 ledger->accounts[LEDGER_CLIENTS].is_draining);
+    if (compaction->is_draining) {
+        set_limits(ledger, held + ledger->room, LEDGER_COMPACTION + 1);
+    }
+    set_terms(ledger, held, waiter != NULL);
+    ledger->host.sync(ledger->host.context);
+}
+
+/* ---- granting ---- */
+
+/* Whether nothing more will be freed for the claim. */
+static bool is_drained(const struct memory_ledger *ledger, const struct ledger_claim *claim)
+{
+    bool is_draining = is_compaction_over(ledger);
+    for (size_t i = 0; i < LEDGER_ACCOUNT_COUNT; i++) {
+        is_draining |= ledger->accounts[i].is_draining;
+    }
+    return !is_draining && ledger->draining_for == claim->id;
+}
+
+/* A compaction that was overtaken once must fit too, or a series of commands would starve it. */
+static bool may_grant(const struct memory_ledger *ledger,
+                      const struct ledger_claim *claim,
+                      uint64_t others)
+{
+    const bool is_behind = ledger->compaction_due_ms != 0 || others > 0;
+    const uint64_t compaction = is_behind ? ledger->compaction_wanted : 0;
+    return fits(ledger, with_rounding(others + claim->bytes) + compaction) ||
+           is_drained(ledger, claim);
+}
+
+/* A compaction may grow until the terms forbid it, so the claim is judged again after that. */
+static bool try_grant(struct memory_ledger *ledger, struct ledger_claim *claim)
+{
+    const uint64_t others = granted_bytes(ledger);
+    if (!may_grant(ledger, claim, others)) {
+        return false;
+    }
+    claim->is_granted = true;
+    set_terms(ledger, others + claim->bytes, false);
+    ledger->host.sync(ledger->host.context);
+    claim->is_granted = may_grant(ledger, claim, others);
+    ledger->draining_for = claim->is_granted ? 0 : ledger->draining_for;
+    return claim->is_granted;
+}
+
+static void follow_compaction(struct memory_ledger *ledger, uint64_t now_ms)
+{
+    if (ledger->compaction_wanted == 0) {
+        ledger->compaction_due_ms = 0;
+    } else if (ledger->taken > 0 && ledger->compaction_due_ms == 0) {
+        ledger->compaction_due_ms = now_ms + COMPACTION_DELAY_MS;
+    }
+}
+
+static void follow_waiter(struct memory_ledger *ledger,
+                          const struct ledger_claim *waiter,
+                          uint64_t now_ms)
+{
+    const bool is_next =
+        waiter != NULL && granted_bytes(ledger) == 0 && ledger->compaction_due_ms == 0;
+    if (is_next && ledger->draining_for != waiter->id) {
+        ledger->drain_number++;
+        ledger->drain_from_ms = now_ms;
+    }
+    ledger->draining_for = is_next ? waiter->id : 0;
+}
+
+void ledger_open(struct memory_ledger *ledger,
+                 uint64_t capacity,
+                 uint64_t command_max,
+                 struct ledger_host host)
+{
+    *ledger = (struct memory_ledger){.capacity = capacity,
+                                     .room = command_max / LEDGER_ROOM_PART,
+                                     .host = host,
+                                     .terms = COMPACTION_UNLIMITED};
+    for (size_t i = 0; i < LEDGER_ACCOUNT_COUNT; i++) {
+        ledger->accounts[i].limit = UINT64_MAX;
+    }
+    ledger->accounts[LEDGER_COMPACTION].max = capacity;
+}
+
+void ledger_tick(struct memory_ledger *ledger, uint64_t now_ms)
+{
+    ledger->tick_at_ms = now_ms + LEDGER_TICK_MS;
+    drop_lapsed(ledger);
+    ledger->host.sync(ledger->host.context);
+    follow_compaction(ledger, now_ms);
+    struct ledger_claim *waiter = first_waiting(ledger);
+    follow_waiter(ledger, waiter, now_ms);
+    if (waiter != NULL || ledger->taken > 0 || now_ms >= ledger->measure_at_ms) {
+        ledger->measure_at_ms = now_ms + MEASURE_EVERY_MS;
+        measure(ledger, 0);
+    }
+    ledger->taken = 0;
+    rebalance(ledger, ledger->room);
+    if (waiter != NULL) {
+        (void)try_grant(ledger, waiter); /* Its owner polls. */
+    }
+}
+
+uint64_t ledger_deadline(const struct memory_ledger *ledger)
+{
+    return ledger->terms.is_urgent || ledger->compaction_due_ms != 0 ? ledger->tick_at_ms
+                                                                     : UINT64_MAX;
+}
+
+uint64_t ledger_limit(const struct memory_ledger *ledger, enum ledger_account_id id, uint64_t usual)
+{
+    const struct ledger_account *account = &ledger->accounts[id];
+    return account->max != 0 ? min_u64(min_u64(account->limit, account->max), usual) : usual;
+}
+
+const char *ledger_account_name(enum ledger_account_id id)
+{
+    static const char *const NAMES[LEDGER_ACCOUNT_COUNT] = {"clients",  "compaction", "bulk",
+                                                            "log",      "table",      "block_cache",
+                                                            "requests", "histories",  "other"};
+    return NAMES[id];
+}
+
+uint64_t ledger_room(const struct memory_ledger *ledger, ledger_claim_id id)
+{
+    if (ledger->claim_count == 0 || id == 0) {
+        return ledger->capacity != 0 ? ledger->room : UINT64_MAX;
+    }
+    const size_t i = index_of(ledger, id);
+    if (i < ledger->claim_count && ledger->claims[i].is_granted) {
+        return max_u64(ledger->claims[i].bytes, ledger->room);
+    }
+    return has_small_room(ledger) ? ledger->room / SMALL_ROOM_PART : ledger->room;
+}
+
+bool ledger_reserve(struct memory_ledger *ledger,
+                    ledger_claim_id id,
+                    uint64_t bytes,
+                    uint64_t allocated)
+{
+    if (bytes <= ledger_room(ledger, id)) {
+        (void)ledger_renew(ledger, id); /* It may need no grant. */
+        return true;
+    }
+    if (ledger_is_waiting(ledger, id)) {
+        return false;
+    }
+    struct ledger_claim *claim = find(ledger, id);
+    claim = claim != NULL ? claim : &ledger->claims[ledger->claim_count++];
+    *claim = (struct ledger_claim){.id = id, .bytes = bytes};
+    if (claim == first_waiting(ledger)) {
+        ledger->draining_for = 0;
+        ledger->host.sync(ledger->host.context);
+        measure(ledger, allocated);
+        rebalance(ledger, 0);
+        if (try_grant(ledger, claim)) {
+            return true;
+        }
+    }
+    Q_MARK(LEDGER_CLAIM_WAITS);
+    ledger->waits_total++;
+    return false;
+}
+
+bool ledger_is_waiting(struct memory_ledger *ledger, ledger_claim_id id)
+{
+    struct ledger_claim *claim = find(ledger, id);
+    if (claim == NULL) {
+        return ledger->claim_count == LEDGER_CLAIMS_MAX;
+    }
+    claim->idle_ticks = claim->is_granted ? claim->idle_ticks : 0;
+    return !claim->is_granted;
+}
+
+bool ledger_renew(struct memory_ledger *ledger, ledger_claim_id id)
+{
+    struct ledger_claim *claim = find(ledger, id);
+    if (claim == NULL || !claim->is_granted) {
+        return false;
+    }
+    claim->idle_ticks = 0;
+    return true;
+}
+
+bool ledger_yield(struct memory_ledger *ledger, ledger_claim_id id)
+{
+    struct ledger_claim *claim = find(ledger, id);
+    if (claim == NULL || !claim->is_granted || ledger->compaction_wanted == 0) {
+        return false;
+    }
+    claim->is_granted = false;
+    ledger->compaction_due_ms = max_u64(ledger->tick_at_ms, 1);
+    return true;
+}
+
+void ledger_release(struct memory_ledger *ledger, ledger_claim_id id)
+{
+    struct ledger_claim *claim = find(ledger, id);
+    if (claim == NULL) {
+        return;
+    }
+    /* The command's reply and rows have yet to be copied. */
+    ledger->taken = max_u64(ledger->taken, claim->is_granted ? claim->bytes : 0);
+    ledger->claim_count--;
+    memmove(claim, claim + 1,
+            (size_t)(ledger->claims + ledger->claim_count - claim) * sizeof *claim);
+}
+
+void ledger_take(struct memory_ledger *ledger, uint64_t bytes)
+{
+    if (bytes > ledger_room(ledger, 0) && bytes > ledger->taken) {
+        ledger->taken = bytes;
+        rebalance(ledger, 0);
+    }
+}
+
+uint64_t ledger_unused(struct memory_ledger *ledger)
+{
+    if (ledger->host.resident == NULL) {
+        return 0;
+    }
+    ledger_take(ledger, ledger->capacity);
+    return minus_u64(ledger->capacity, ledger->host.resident(ledger->host.context));
+}

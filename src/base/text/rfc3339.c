@@ -1,0 +1,209 @@
+#include "base/text/rfc3339.h"
+
+#include "base/cursor.h"
+#include "base/text/text.h"
+
+#define FORMS                                                                                      \
+    "a time looks like 2026-03-01T14:05:09Z, 2026-03-01 15:05+01, 2026-03-01 14:05:09.250 UTC, "   \
+    "or a Unix time"
+#define YEAR_SIZE 5 /* With the space before it. */
+
+static bool at_digit(const struct reader *r)
+{
+    return !r->failed && reader_left(r) > 0 && *r->at >= '0' && *r->at <= '9';
+}
+
+/* Takes the next character if it is one of `set`. */
+static bool take(struct reader *r, const char *set)
+{
+    for (; *set != '\0' && !r->failed && reader_left(r) > 0; set++) {
+        if (*r->at == (uint8_t)*set) {
+            r->at++;
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Reads `width` digits, and then one of `separators` unless that is NULL. */
+static int64_t read_field(struct reader *r, size_t width, const char *separators)
+{
+    int64_t value = 0;
+    for (size_t i = 0; i < width; i++) {
+        r->failed = !at_digit(r);
+        value = value * 10 + read_u8(r) - '0';
+    }
+    if (separators != NULL && !take(r, separators)) {
+        r->failed = true;
+    }
+    return value;
+}
+
+static int64_t read_fraction_ms(struct reader *r)
+{
+    if (!take(r, ".,")) {
+        return 0;
+    }
+    int64_t ms = 100 * read_field(r, 1, NULL);
+    for (int64_t weight = 10; at_digit(r); weight /= 10) {
+        ms += weight * read_field(r, 1, NULL);
+    }
+    return ms;
+}
+
+/* Takes the rest of the text if it is that word, in any case. */
+static bool take_last_word(struct reader *r, const char *lower_case)
+{
+    const size_t size = strlen(lower_case);
+    bool is_equal = !r->failed && reader_left(r) == size;
+    for (size_t i = 0; is_equal && i < size; i++) {
+        is_equal = (r->at[i] | 0x20) == (uint8_t)lower_case[i];
+    }
+    r->at += is_equal ? size : 0;
+    return is_equal;
+}
+
+static bool is_only_letters(struct reader r)
+{
+    bool are_letters = !r.failed && reader_left(&r) > 0;
+    while (are_letters && reader_left(&r) > 0) {
+        const int lower = read_u8(&r) | 0x20;
+        are_letters = lower >= 'a' && lower <= 'z';
+    }
+    return are_letters;
+}
+
+/* Reads the rest of the text. Returns NULL, or what is wrong. */
+static const char *read_zone(struct reader *r, int64_t *out_minutes)
+{
+    if (reader_is_done(r)) {
+        return "the time has no zone: add Z for UTC, or an offset such as +01:00";
+    }
+    (void)take(r, " ");
+    *out_minutes = 0;
+    if (take_last_word(r, "z") || take_last_word(r, "utc") || take_last_word(r, "gmt")) {
+        return NULL;
+    }
+    if (is_only_letters(*r)) {
+        return "only UTC and GMT are known by name, because other names are ambiguous: give the "
+               "hour from 00 to 23, and an offset such as +01:00";
+    }
+    const int64_t sign = take(r, "+") ? 1 : take(r, "-") ? -1 : 0;
+    const int64_t hours = read_field(r, 2, NULL);
+    const int64_t minutes = take(r, ":") || at_digit(r) ? read_field(r, 2, NULL) : 0;
+    *out_minutes = sign * (hours * 60 + minutes);
+    if (*out_minutes == 0 && take(r, " ")) {
+        r->failed = !take_last_word(r, "utc"); /* Go prints "+0000 UTC". */
+    }
+    return reader_is_done(r) && sign != 0 && hours <= 23 && minutes <= 59 ? NULL : FORMS;
+}
+
+static int64_t leap_years_through(int64_t year)
+{
+    return year / 4 - year / 100 + year / 400;
+}
+
+/* Days from 1970 to the first of a month. Month 13 is the next January. */
+static int64_t days_before(int64_t year, int64_t month)
+{
+    static const int DAYS[] = {0, 31, 59, 90, 120, 151, 181, 212, 243, 273, 304, 334, 365};
+    return (year - 1970) * 365 + DAYS[month - 1] + leap_years_through(year - (month <= 2)) -
+           leap_years_through(1969);
+}
+
+/* The number of digits gives the unit. Other counts would let 202603011405 pass for a Unix time. */
+static const char *read_unix_time(struct reader r, uint64_t *out_ms)
+{
+    uint64_t ms = 0;
+    size_t digit_count = 0;
+    for (; at_digit(&r); digit_count++) {
+        const uint64_t digit = (uint64_t)(read_u8(&r) - '0');
+        ms = digit_count < 13 ? ms * 10 + digit : ms;
+    }
+    if (digit_count == 10) {
+        ms = ms * 1000 + (uint64_t)read_fraction_ms(&r);
+    }
+    if (!reader_is_done(&r)) {
+        return FORMS;
+    }
+    if (digit_count != 10 && digit_count != 13 && digit_count != 16 && digit_count != 19) {
+        return "a Unix time has 10 digits for seconds, or 13, 16 or 19 for smaller units";
+    }
+    *out_ms = ms;
+    return NULL;
+}
+
+/* `r` has the time of day and the zone. */
+static const char *read_time_on(
+    struct reader r, int64_t year, int64_t month, int64_t day, uint64_t *out_ms)
+{
+    const int64_t hour = read_field(&r, 2, ":");
+    const int64_t minute = read_field(&r, 2, NULL);
+    const bool has_seconds = take(&r, ":");
+    const int64_t second = has_seconds ? read_field(&r, 2, NULL) : 0;
+    const int64_t fraction_ms = has_seconds ? read_fraction_ms(&r) : 0;
+    int64_t zone = 0;
+    const char *problem = read_zone(&r, &zone);
+    if (problem != NULL) {
+        return problem;
+    }
+    if (month < 1 || month > 12 || day < 1 || hour > 23 || minute > 59 || second > 60 ||
+        day > days_before(year, month + 1) - days_before(year, month)) {
+        return "there is no such date or time of day";
+    }
+    const int64_t minutes = ((days_before(year, month) + day - 1) * 24 + hour) * 60 + minute - zone;
+    if (minutes < 0) {
+        return "the time is before 1970";
+    }
+    /* A leap second has no number of its own. */
+    *out_ms = (uint64_t)(minutes * 60000 + (second < 60 ? second * 1000 + fraction_ms : 59999));
+    return NULL;
+}
+
+static const char *read_date_and_time(struct reader r, uint64_t *out_ms)
+{
+    const int64_t year = read_field(&r, 4, "-");
+    const int64_t month = read_field(&r, 2, "-");
+    const int64_t day = read_field(&r, 2, "Tt ");
+    return read_time_on(r, year, month, day, out_ms);
+}
+
+/* Takes one of `names`, each of three letters and a space. Returns its number from 1, or 0. */
+static int64_t take_name(struct reader *r, const char *names)
+{
+    for (int64_t number = 1; *names != '\0' && reader_left(r) >= 4; names += 4, number++) {
+        if (memcmp(r->at, names, 4) == 0) {
+            r->at += 4;
+            return number;
+        }
+    }
+    return 0;
+}
+
+/* What date(1) prints after the weekday: "Mar  1 14:05:09 UTC 2026". */
+static const char *read_date_output(struct reader r, uint64_t *out_ms)
+{
+    const int64_t month = take_name(&r, "Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec ");
+    (void)take(&r, " ");
+    int64_t day = read_field(&r, 1, NULL);
+    day = at_digit(&r) ? 10 * day + read_field(&r, 1, NULL) : day;
+    if (month == 0 || !take(&r, " ") || reader_left(&r) < YEAR_SIZE) {
+        return FORMS;
+    }
+    const struct reader time = reader_of(read_bytes(&r, reader_left(&r) - YEAR_SIZE));
+    r.failed = !take(&r, " ");
+    const int64_t year = read_field(&r, 4, NULL);
+    return r.failed ? FORMS : read_time_on(time, year, month, day, out_ms);
+}
+
+const char *rfc3339_read(struct bytes text, uint64_t *out_ms)
+{
+    struct reader r = reader_of(text_trim(text));
+    if (take_name(&r, "Mon Tue Wed Thu Fri Sat Sun ") > 0) {
+        return read_date_output(r, out_ms);
+    }
+    const bool has_prefix = take(&r, "@"); /* As date(1) takes it. */
+    const bool is_date = reader_left(&r) > 4 && r.at[4] == '-';
+    return has_prefix || (at_digit(&r) && !is_date) ? read_unix_time(r, out_ms)
+                                                    : read_date_and_time(r, out_ms);
+}

@@ -1,0 +1,18 @@
+/* UTF-8 in bytes that may be anything. */
+#ifndef Q_BASE_TEXT_UTF8_H
+#define Q_BASE_TEXT_UTF8_H
+
+#include "base/bytes.h"
+
+/* The size of the character at the start of `text`, which is not empty. 0 when it is truncated,
+ * overlong, a surrogate or out of range. */
+size_t utf8_character_size(struct bytes text);
+/* The same, but also 0 for a control character: C0, DEL and C1. Terminals act on those. */
+size_t utf8_printable_size(struct bytes text);
+/* Copies as many whole characters as fit into `room`, with '?' for each byte that is not part of a
+ * printable one. Returns the size; there is no terminator. */
+size_t utf8_copy_printable(struct bytes text, char *out, size_t room);
+/* `text` without a last character that was cut in the middle. */
+struct bytes utf8_drop_partial(struct bytes text);
+
+#endif

@@ -1,0 +1,16 @@
+/* Doctor's checks of how a node came by its cluster: other clusters that have the same nodes, and a
+ * --cluster list that is ignored. Everything that they find is wrong. */
+#ifndef Q_CLI_ADMIN_DOCTOR_BOOTSTRAP_H
+#define Q_CLI_ADMIN_DOCTOR_BOOTSTRAP_H
+
+#include <jansson.h>
+#include <stdbool.h>
+
+typedef void (*doctor_founding_fn)(void *context, const char *check, const char *text);
+
+/* Whether a node's /metrics show that its /status has something for doctor_founding_check. */
+bool doctor_founding_is_suspect(const char *metrics);
+/* Calls `found` for each finding in a node's status document. */
+void doctor_founding_check(const json_t *status, doctor_founding_fn found, void *context);
+
+#endif

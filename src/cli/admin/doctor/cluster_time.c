@@ -1,0 +1,138 @@
+#include "cli/admin/doctor/cluster_time.h"
+
+#include "base/check.h"
+
+#include <math.h>
+#include <stdarg.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define SHARDS_NAMED_MAX 8
+/* Leaderless time follows cluster time within half a second. */
+#define LEADERLESS_OFF_S 2.0
+
+/* The lines of a metric that has the label `shard`. */
+struct shards {
+    size_t count;
+    double least;
+    double most;
+    char names[120]; /* "1, 2 and 9 more". */
+};
+
+/* NAN when the page does not have it. */
+static double number_of(const char *page, const char *name)
+{
+    char line[80];
+    (void)snprintf(line, sizeof line, "\n%s ", name);
+    const char *at = strstr(page, line);
+    return at != NULL ? strtod(at + strlen(line), NULL) : (double)NAN;
+}
+
+static struct shards shards_of(const char *page, const char *name)
+{
+    struct shards shards = {.least = HUGE_VAL};
+    char line[80];
+    (void)snprintf(line, sizeof line, "\n%s{shard=\"", name);
+    size_t size = 0;
+    for (const char *at = strstr(page, line); at != NULL; at = strstr(at + 1, line)) {
+        char *end = NULL;
+        const double shard = fmin(fabs(strtod(at + strlen(line), &end)), UINT32_MAX);
+        const double value = strtod(end + strspn(end, "\"}"), NULL);
+        shards.least = fmin(shards.least, value);
+        shards.most = fmax(shards.most, value);
+        if (shards.count++ < SHARDS_NAMED_MAX) {
+            size += (size_t)snprintf(shards.names + size, sizeof shards.names - size, "%s%.0f",
+                                     size > 0 ? ", " : "", shard);
+        }
+    }
+    if (shards.count > SHARDS_NAMED_MAX) {
+        (void)snprintf(shards.names + size, sizeof shards.names - size, " and %zu more",
+                       shards.count - SHARDS_NAMED_MAX);
+    }
+    return shards;
+}
+
+__attribute__((format(printf, 3, 4))) static void add(struct doctor_time *time,
+                                                      bool is_wrong,
+                                                      const char *format,
+                                                      ...)
+{
+    Q_CHECK(time->count < DOCTOR_TIME_FINDINGS_MAX);
+    struct doctor_time_finding *finding = &time->findings[time->count++];
+    finding->is_wrong = is_wrong;
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(finding->text, sizeof finding->text, format, arguments);
+    va_end(arguments);
+}
+
+static void check_shards(const char *page,
+                         double now_s,
+                         const char *remedy,
+                         struct doctor_time *out)
+{
+    const struct shards ahead = shards_of(page, "quorate_shard_time_ahead_seconds");
+    if (ahead.count > 0) {
+        add(out, true,
+            "shards %s are up to %.0f s ahead of cluster time, so TTL, EXAT and REQID do not work "
+            "there: %s",
+            ahead.names, ahead.most, remedy);
+    }
+    const struct shards rewound = shards_of(page, "quorate_shard_time_rewound_seconds");
+    if (rewound.count > 0) {
+        add(out, false,
+            "shards %s were ahead and have been set back by %.0f s: keys may have expired early, "
+            "and a TTL that was set meanwhile lasts that much longer",
+            rewound.names, rewound.most);
+    }
+    const struct shards from = shards_of(page, "quorate_shard_ids_refused_from_seconds");
+    const struct shards until = shards_of(page, "quorate_shard_ids_refused_until_seconds");
+    if (from.count > 0) {
+        const double from_s = fmax(from.least - now_s, 0);
+        add(out, from_s < 1,
+            "shards %s refuse REQID from %.0f s to %.0f s from now: ids of those times were used "
+            "and evicted while the clocks were ahead; write without REQID meanwhile",
+            from.names, from_s, until.most - now_s);
+    }
+}
+
+static void check_leaderless(const char *page, const char *remedy, struct doctor_time *out)
+{
+    const double ahead_s = number_of(page, "quorate_leaderless_time_ahead_seconds");
+    const double lead_s = number_of(page, "quorate_leaderless_time_lead_seconds");
+    if (fabs(ahead_s) > LEADERLESS_OFF_S) {
+        add(out, true,
+            "leaderless shards are %.0f s %s cluster time, so EXAT and backups are off by as "
+            "much: %s",
+            fabs(ahead_s), ahead_s > 0 ? "ahead of" : "behind", remedy);
+    }
+    if (lead_s > LEADERLESS_OFF_S) {
+        add(out, false,
+            "the clocks have been set back by %.0f s: keys of leaderless shards kept the TTL that "
+            "they had left, and their versions are that far ahead of real time",
+            lead_s);
+    }
+}
+
+bool doctor_time_check(const char *page, struct doctor_time *out_time)
+{
+    const double now_s = number_of(page, "quorate_cluster_time_seconds");
+    if (isnan(now_s)) {
+        return false;
+    }
+    out_time->count = 0;
+    const bool is_finalized = number_of(page, "quorate_cluster_time_clocks") > 0;
+    if (is_finalized && number_of(page, "quorate_cluster_time_confirmed") < 1) {
+        add(out_time, true,
+            "no majority of the nodes' clocks is known to agree within 250 ms: start the nodes "
+            "that are down, and have all follow NTP");
+    }
+    const char *remedy = is_finalized
+                             ? "this is corrected within seconds once a majority of clocks agree"
+                             : "correct the clocks and finalize the upgrade";
+    check_shards(page, now_s, remedy, out_time);
+    check_leaderless(page, remedy, out_time);
+    return true;
+}

@@ -1,0 +1,29 @@
+#include "cli/admin/doctor/lagging_replicas.h"
+
+#include <string.h>
+
+/* A restart or a change of leader leaves replicas behind for less time. */
+#define LASTING_S 3
+
+void doctor_refills_check(const json_t *status, doctor_refill_fn report, void *context)
+{
+    const json_t *refills = json_object_get(status, "refills");
+    for (size_t i = 0; i < json_array_size(refills); i++) {
+        const json_t *refill = json_array_get(refills, i);
+        char scratch[24];
+        const bool has_failed = json_is_string(json_object_get(refill, "failure"));
+        const bool is_lasting = cluster_number(refill, "seconds") >= LASTING_S;
+        const bool is_counted_on = !cluster_truth(refill, "new");
+        /* The check of a node's space reports a low disk once, and not for each shard. */
+        if ((!has_failed && !is_lasting) ||
+            strcmp(cluster_field(refill, "state", scratch), "disk_low") == 0) {
+            continue;
+        }
+        char text[400];
+        (void)snprintf(
+            text, sizeof text, "shard %lld: %.250s%s", (long long)cluster_number(refill, "shard"),
+            cluster_field(refill, "text", scratch),
+            is_counted_on ? "; run quorate member may-stop before you stop another node" : "");
+        report(context, cluster_number(refill, "node"), has_failed || is_counted_on, text);
+    }
+}

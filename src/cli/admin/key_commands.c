@@ -1,0 +1,355 @@
+#include "cli/admin/key_commands.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "base/os/clock.h"
+#include "base/text/glob.h"
+#include "cli/connect/cluster_client.h"
+#include "cli/connect/cluster_session.h"
+#include "cli/connect/credentials.h"
+#include "cli/connect/retry.h"
+#include "cli/text/terminal.h"
+
+#include <stdarg.h>
+#include <string.h>
+#include <unistd.h>
+
+#define WORDS_MAX  256
+#define SCAN_COUNT 1000
+
+struct request {
+    const struct verb *verb;
+    struct bytes words[WORDS_MAX];
+    size_t count;
+    bool has_id;   /* Leaderless keyspaces refuse one. */
+    char id[64];   /* Of a write. */
+    bool is_write; /* It may have happened when its answer is lost. */
+    struct cluster_session session;
+};
+
+__attribute__((format(printf, 2, 3))) static void complain(const struct verb *verb,
+                                                           const char *format,
+                                                           ...)
+{
+    char text[1024];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    (void)fprintf(verb->errors, "quorate %s: ", verb->command);
+    terminal_write(verb->errors, bytes_of_text(text), TERMINAL_MESSAGE);
+    (void)fputc('\n', verb->errors);
+}
+
+static void add_bytes(struct request *request, struct bytes word)
+{
+    Q_CHECK(request->count < WORDS_MAX);
+    request->words[request->count++] = word;
+}
+
+static void add(struct request *request, const char *word)
+{
+    add_bytes(request, bytes_of_text(word));
+}
+
+/* ---- asking ---- */
+
+static const struct resp_reply_item *answer_to(const struct request *request)
+{
+    Q_CHECK(request->session.connection != NULL);
+    return &request->session.connection->items[0];
+}
+
+/* CLI_OK; else the answer is an error, which is said. */
+static enum cli_exit judge(const struct request *request)
+{
+    const struct resp_reply_item *answer = answer_to(request);
+    if (answer->type != RESP_TYPE_ERROR) {
+        return CLI_OK;
+    }
+    complain(request->verb, "%.*s%s", (int)answer->bytes.size, (const char *)answer->bytes.data,
+             resp_connection_failed(request->session.connection, "NOAUTH") ? CREDENTIALS_HINT : "");
+    return CLI_ERROR;
+}
+
+/* Sends the words with their options, and takes the reply. */
+static int exchange(struct request *request, bool has_option_prefix)
+{
+    struct bytes options[4];
+    size_t count = 0;
+    if (request->verb->level[0] != '\0') {
+        options[count++] = bytes_of_text("LEVEL");
+        options[count++] = bytes_of_text(request->verb->level);
+    }
+    if (request->has_id) {
+        options[count++] = bytes_of_text("REQID");
+        options[count++] = bytes_of_text(request->id);
+    }
+    struct buf command = {0};
+    resp_command_with_options(&command, has_option_prefix, options, count, request->words,
+                              request->count);
+    const int result = cluster_session_send(&request->session, buf_bytes(&command));
+    buf_deinit(&command);
+    return result == Q_OK ? cluster_session_next(&request->session) : result;
+}
+
+enum outcome {
+    OUTCOME_ANSWERED,
+    OUTCOME_NOTHING_DONE, /* The node says so: another try may do better. */
+    OUTCOME_LOST,         /* Nobody knows. */
+    OUTCOME_UNREACHABLE
+};
+
+static enum outcome try_once(struct request *request, uint64_t until_ms)
+{
+    struct cluster_session *session = &request->session;
+    const uint64_t now_ms = clock_monotonic_ms();
+    session->timeout_ms = now_ms < until_ms ? (int)(until_ms - now_ms) : 1;
+    if (cluster_session_open(session) != Q_OK) {
+        return OUTCOME_UNREACHABLE;
+    }
+    bool has_option_prefix = true;
+    int result = exchange(request, has_option_prefix);
+    if (result == Q_OK &&
+        resp_connection_failed(session->connection, "ERR unknown command 'Q.WITH'")) {
+        has_option_prefix = false; /* A node of 0.1.0. */
+        result = exchange(request, has_option_prefix);
+    }
+    if (result == Q_OK && resp_connection_failed(session->connection, "ERR REQID needs")) {
+        request->has_id = false; /* A leaderless keyspace; nothing was done. */
+        result = exchange(request, has_option_prefix);
+    }
+    if (result != Q_OK) {
+        (void)snprintf(session->error, sizeof session->error, "%s has not answered",
+                       session->locator->address);
+        return OUTCOME_LOST;
+    }
+    if (resp_connection_outcome(request->session.connection) == REPLY_OUTCOME_IN_DOUBT) {
+        return OUTCOME_LOST;
+    }
+    return resp_connection_may_retry(request->session.connection) ? OUTCOME_NOTHING_DONE
+                                                                  : OUTCOME_ANSWERED;
+}
+
+static void make_id(struct request *request)
+{
+    request->has_id = request->is_write;
+    if (request->is_write) { /* Nobody else has this one in the same microsecond. */
+        (void)snprintf(request->id, sizeof request->id, "%llu-cli%ld_%llx",
+                       (unsigned long long)clock_wall_ms(), (long)getpid(),
+                       (unsigned long long)clock_monotonic_us());
+    }
+}
+
+/* CLI_OK: the answer is there, and is no error. Else a sentence was printed. */
+static enum cli_exit ask(struct request *request)
+{
+    struct cluster_session *session = &request->session;
+    session->locator = request->verb->locator;
+    (void)snprintf(session->label, sizeof session->label, "%s", request->verb->keyspace);
+    struct retry retry = retry_begin(session->locator, request->verb->timeout_ms);
+    retry.is_deadline_final = !session->learns_members;
+    make_id(request);
+    bool is_in_doubt = false; /* Until an answer settles it: a later try knows nothing of it. */
+    bool may_repeat = true;
+    while (may_repeat) {
+        const enum outcome outcome = try_once(request, retry.until_ms);
+        if (is_in_doubt && session->connection != NULL &&
+            resp_connection_failed(request->session.connection, "NOSPACE")) {
+            break; /* It was refused before its id was looked at. */
+        }
+        if (outcome == OUTCOME_ANSWERED) {
+            return judge(request);
+        }
+        is_in_doubt = is_in_doubt || (outcome == OUTCOME_LOST && request->is_write);
+        const bool is_harmless = !is_in_doubt || request->has_id;
+        may_repeat = is_harmless && !session->is_refused &&
+                     (outcome != OUTCOME_UNREACHABLE || is_in_doubt) && retry_again(&retry);
+    }
+    if (request->session.connection != NULL) {
+        (void)judge(request);
+    } else {
+        complain(request->verb, "%s", session->error);
+    }
+    if (is_in_doubt) {
+        complain(request->verb, "it may have been done or not: look before you repeat it");
+    }
+    return is_in_doubt ? CLI_OUTCOME_UNKNOWN : CLI_ERROR;
+}
+
+/* ---- one key ---- */
+
+/* NULL when it is no UTF-8, after saying so. */
+static json_t *json_text(const struct verb *verb, struct bytes bytes)
+{
+    json_t *text = json_stringn((const char *)bytes.data, bytes.size);
+    if (text == NULL) {
+        complain(verb,
+                 "the data is not UTF-8 text, which JSON needs: `-o plain` prints it as it is");
+    }
+    return text;
+}
+
+static enum cli_exit print_value(const struct verb *verb, struct bytes key, struct bytes value)
+{
+    if (verb->output == CLI_JSON) {
+        json_t *text = json_text(verb, value);
+        if (text == NULL) {
+            return CLI_ERROR;
+        }
+        json_t *json = json_object();
+        (void)json_object_set_new(json, "key", json_stringn((const char *)key.data, key.size));
+        (void)json_object_set_new(json, "value", text);
+        cluster_print_json(json, verb->out);
+        json_decref(json);
+        return CLI_OK;
+    }
+    terminal_write(verb->out, value, TERMINAL_VALUE);
+    if (verb->output == CLI_TABLE) {
+        (void)fputc('\n', verb->out);
+    }
+    return CLI_OK;
+}
+
+enum cli_exit verb_get(const struct verb *verb, struct bytes key)
+{
+    struct request request = {.verb = verb};
+    add(&request, "GET");
+    add_bytes(&request, key);
+    enum cli_exit code = ask(&request);
+    if (code == CLI_OK && answer_to(&request)->type == RESP_TYPE_NIL) {
+        complain(verb, "there is no key '%.*s'", (int)key.size, (const char *)key.data);
+        code = CLI_KEY_NOT_FOUND;
+    } else if (code == CLI_OK) {
+        code = print_value(verb, key, answer_to(&request)->bytes);
+    }
+    cluster_session_close(&request.session);
+    return code;
+}
+
+enum cli_exit verb_put(const struct verb *verb,
+                       struct bytes key,
+                       struct bytes value,
+                       const struct verb_terms *terms)
+{
+    char expires_ms[24];
+    struct request request = {.verb = verb, .is_write = true};
+    add(&request, "SET");
+    add_bytes(&request, key);
+    add_bytes(&request, value);
+    if (terms->only_new) {
+        add(&request, "NX");
+    }
+    if (terms->only_there) { /* Both are refused. */
+        add(&request, "XX");
+    }
+    if (terms->expected != NULL) {
+        add(&request, "IFEQ");
+        add(&request, terms->expected);
+    }
+    if (terms->expires_ms > 0) {
+        (void)snprintf(expires_ms, sizeof expires_ms, "%llu",
+                       (unsigned long long)terms->expires_ms);
+        add(&request, "PX");
+        add(&request, expires_ms);
+    }
+    enum cli_exit code = ask(&request);
+    if (code == CLI_OK && answer_to(&request)->type == RESP_TYPE_NIL) {
+        complain(verb, "nothing was written: the condition does not hold");
+        code = CLI_CONDITION_FAILED;
+    }
+    cluster_session_close(&request.session);
+    return code;
+}
+
+/* Has a write answered by a number, which is printed. */
+static enum cli_exit ask_number(struct request *request, int64_t *out_number)
+{
+    const enum cli_exit code = ask(request);
+    const struct verb *verb = request->verb;
+    if (code == CLI_OK) {
+        *out_number = answer_to(request)->number;
+        (void)fprintf(verb->out, "%lld\n", (long long)*out_number);
+    }
+    cluster_session_close(&request->session);
+    return code;
+}
+
+enum cli_exit verb_append(const struct verb *verb, struct bytes key, struct bytes value)
+{
+    int64_t size = 0;
+    struct request request = {.verb = verb, .is_write = true};
+    add(&request, "APPEND");
+    add_bytes(&request, key);
+    add_bytes(&request, value);
+    return ask_number(&request, &size);
+}
+
+enum cli_exit verb_delete(const struct verb *verb, const char *const *keys, size_t count)
+{
+    int64_t deleted = 0;
+    struct request request = {.verb = verb, .is_write = true};
+    add(&request, "DEL");
+    for (size_t i = 0; i < count; i++) {
+        add(&request, keys[i]);
+    }
+    const enum cli_exit code = ask_number(&request, &deleted);
+    return code == CLI_OK && deleted == 0 ? CLI_KEY_NOT_FOUND : code;
+}
+
+/* ---- all keys ---- */
+
+static enum cli_exit print_keys(const struct request *request, json_t *all)
+{
+    const struct verb *verb = request->verb;
+    const struct resp_connection *connection = request->session.connection;
+    for (size_t i = 3; i < connection->item_count; i++) {
+        const struct bytes key = connection->items[i].bytes;
+        json_t *text = verb->output == CLI_JSON ? json_text(verb, key) : NULL;
+        if (verb->output == CLI_JSON && text == NULL) {
+            return CLI_ERROR;
+        }
+        if (text != NULL) {
+            (void)json_array_append_new(all, text);
+        } else {
+            terminal_write(verb->out, key, TERMINAL_ITEM);
+            (void)fputc('\n', verb->out);
+        }
+    }
+    return CLI_OK;
+}
+
+enum cli_exit verb_scan(const struct verb *verb, struct bytes prefix)
+{
+    struct buf pattern = {0};
+    char cursor[32] = "0";
+    char count[24];
+    json_t *all = json_array();
+    struct request request = {.verb = verb, .session.learns_members = true};
+    enum cli_exit code = CLI_OK;
+    buf_added(&pattern, glob_quote(prefix, buf_reserve(&pattern, 2 * prefix.size + 1)));
+    buf_append_text(&pattern, "*");
+    (void)snprintf(count, sizeof count, "%d", SCAN_COUNT);
+    do {
+        request.count = 0;
+        add(&request, "SCAN");
+        add(&request, cursor);
+        add(&request, "MATCH");
+        add_bytes(&request, buf_bytes(&pattern));
+        add(&request, "COUNT");
+        add(&request, count);
+        code = ask(&request);
+        if (code == CLI_OK) {
+            const struct bytes next = request.session.connection->items[1].bytes;
+            (void)snprintf(cursor, sizeof cursor, "%.*s", (int)next.size, (const char *)next.data);
+            code = print_keys(&request, all);
+        }
+    } while (code == CLI_OK && strcmp(cursor, "0") != 0);
+    if (code == CLI_OK && verb->output == CLI_JSON) {
+        cluster_print_json(all, verb->out);
+    }
+    json_decref(all);
+    buf_deinit(&pattern);
+    cluster_session_close(&request.session);
+    return code;
+}

@@ -1,0 +1,324 @@
+#include "cli/backup/archive/archiver/archiver.h"
+
+#include "base/err.h"
+#include "base/min_max.h"
+#include "base/os/clock.h"
+#include "base/os/heap.h"
+#include "cli/backup/archive/archiver/private.h"
+
+#include <inttypes.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdatomic.h>
+#include <stdlib.h>
+
+/* Between rounds of requests, and between commits. */
+#define ROUND_MS 1000
+/* An idle cluster's commits only advance the watermark. They are at least so far apart. */
+#define IDLE_COMMIT_MS 3000
+#define HOLD_MS        2000
+#define STALL_MS       10000
+/* At a stop: for the rest of the logs, and again for a job. */
+#define STOP_MS  5000
+#define SLICE_MS 50
+
+static atomic_bool is_stopping;
+
+static void on_signal(int number)
+{
+    (void)number;
+    is_stopping = true;
+}
+
+/* A second signal ends the process at once. */
+static void watch_signals(void)
+{
+    const struct sigaction action = {.sa_handler = on_signal,
+                                     .sa_flags = (int)(SA_RESETHAND | SA_RESTART)};
+    (void)sigaction(SIGTERM, &action, NULL); /* The arguments are valid. */
+    (void)sigaction(SIGINT, &action, NULL);
+}
+
+static void sleep_until(uint64_t at_ms)
+{
+    while (!is_stopping && clock_monotonic_ms() < at_ms) {
+        (void)poll(NULL, 0, SLICE_MS);
+    }
+}
+
+bool archiver_store(struct archiver *archiver, int (*call)(struct archive_writer *writer))
+{
+    int last = Q_OK;
+    while (!archiver->has_failed) {
+        const int result = call(&archiver->writer);
+        if (result == Q_OK && last != Q_OK) {
+            cluster_complain(archiver->client, "the archive can be written again");
+        }
+        if (result == Q_OK) {
+            return true;
+        }
+        archiver->has_failed = result == Q_ELOCKED || is_stopping;
+        if (result != last || archiver->has_failed) {
+            cluster_complain(archiver->client, "%s%s", archive_error(archiver->writer.archive),
+                             archiver->has_failed ? "" : "; trying again");
+        }
+        last = result;
+        archiver_report_health(archiver, false);
+        if (result != Q_ENOSPC || archiver->has_failed ||
+            !archiver_make_room(archiver, &is_stopping)) {
+            sleep_until(clock_monotonic_ms() + ROUND_MS);
+        }
+    }
+    return false;
+}
+
+/* Tells the nodes what is committed. False if none has heard it. */
+static bool hold_log(struct archiver *archiver)
+{
+    const int result = log_client_hold(&archiver->log, buf_bytes(&archiver->catalog->positions),
+                                       catalog_latest_ms(archiver->catalog));
+    archiver->has_failed |= result == Q_EINVAL;
+    archiver->hold_at_ms = clock_monotonic_ms() + HOLD_MS;
+    return result == Q_OK;
+}
+
+static void note_progress(struct archiver *archiver, bool is_answered)
+{
+    const uint64_t now_ms = clock_monotonic_ms();
+    archiver->advanced_at_ms = archiver->has_advanced ? now_ms : archiver->advanced_at_ms;
+    const bool is_stalled = now_ms > archiver->advanced_at_ms + STALL_MS;
+    if (is_stalled == archiver->is_stalled) {
+        return;
+    }
+    archiver->is_stalled = is_stalled;
+    if (!is_stalled) {
+        cluster_complain(archiver->client, "the archive advances again");
+    } else if (!is_answered) {
+        const char *cause = archiver->log.error;
+        cluster_complain(archiver->client,
+                         "warning: no node of the cluster answers%s%s; trying again",
+                         cause[0] != '\0' ? ": " : "", cause);
+    } else {
+        cluster_complain(archiver->client, "warning: the archive waits for shard %u, which %s",
+                         log_tracker_slowest(archiver->tracker),
+                         log_tracker_has_more(archiver->tracker)
+                             ? "has more entries to be read"
+                             : "has no leader that answers: see `quorate doctor`");
+    }
+}
+
+/* One round of requests. True if the nodes have more. */
+static bool read_logs(struct archiver *archiver)
+{
+    archiver->has_advanced = false;
+    if (archiver->tracker == NULL && hold_log(archiver)) {
+        archiver_start_tracker(archiver);
+    }
+    if (archiver->tracker == NULL) {
+        note_progress(archiver, false);
+        return false;
+    }
+    const uint64_t before_ms = log_tracker_complete_ms(archiver->tracker);
+    const int result = log_client_poll(&archiver->log, archiver->tracker);
+    archiver->has_failed |= result == Q_EINVAL;
+    if (log_tracker_is_outdated(archiver->tracker)) {
+        cluster_complain(archiver->client, "%s: upgrade it while the nodes hold their log",
+                         log_tracker_gap(archiver->tracker));
+        archiver->has_failed = true;
+        return false;
+    }
+    if (log_tracker_gap(archiver->tracker) != NULL) {
+        archiver_record_gap(archiver, log_tracker_gap(archiver->tracker));
+        return false;
+    }
+    if (archiver_check_time(archiver)) {
+        return false;
+    }
+    archiver->has_advanced = log_tracker_complete_ms(archiver->tracker) != before_ms;
+    note_progress(archiver, result == Q_OK);
+    return result == Q_OK && log_tracker_has_more(archiver->tracker);
+}
+
+/* On S3, idle commits become a quarter of the idle time apart, which keeps under 10,000 PUTs a day.
+ * Format 1 cannot reach that, because its lease alone takes 8,640. */
+static uint64_t idle_interval_ms(const struct archiver *archiver)
+{
+    const uint64_t idle_ms = minus_u64(archiver->committed_at_ms, archiver->changed_at_ms);
+    if (idle_ms <= IDLE_COMMIT_MS) {
+        return 0;
+    }
+    const bool saves_requests = archiver->catalog->format == 2 &&
+                                !object_store_is_directory(archiver->writer.archive->store);
+    return saves_requests ? min_u64(max_u64(idle_ms / 4, IDLE_COMMIT_MS), ARCHIVE_IDLE_MS_MAX)
+                          : IDLE_COMMIT_MS;
+}
+
+static bool is_commit_due(const struct archiver *archiver, bool has_more)
+{
+    const uint64_t now_ms = clock_monotonic_ms();
+    const uint64_t interval_ms = has_more ? ROUND_MS : idle_interval_ms(archiver);
+    return now_ms >= archiver->committed_at_ms + interval_ms;
+}
+
+static void announce_range(struct archiver *archiver)
+{
+    struct catalog_range range;
+    if (!archiver->has_announced_range && archiver->has_advanced &&
+        archiver->bases == BASES_PRESENT && clock_monotonic_ms() >= archiver->announce_at_ms &&
+        catalog_range_of(archiver->catalog, catalog_last_span(archiver->catalog), &range)) {
+        char time[ARCHIVE_TIME_SIZE];
+        const uint64_t from_ms =
+            range.from_ms > archiver->replaced_ms ? range.from_ms : archiver->replaced_ms;
+        archiver->has_announced_range = true;
+        cluster_complain(archiver->client, "following: any time from %s on can be restored",
+                         archive_time_text(from_ms, time));
+    }
+}
+
+static void follow(struct archiver *archiver)
+{
+    while (!is_stopping && !archiver->has_failed) {
+        const uint64_t next_at_ms = clock_monotonic_ms() + ROUND_MS;
+        const bool has_more = read_logs(archiver);
+        archiver_finish_job(archiver);
+        if (is_commit_due(archiver, has_more) && archiver_commit(archiver)) {
+            announce_range(archiver);
+        }
+        if (archiver->has_failed) {
+            return;
+        }
+        if (clock_monotonic_ms() >= archiver->hold_at_ms) {
+            (void)hold_log(archiver); /* The next report replaces it. */
+        }
+        if (archiver->has_new_map && archiver->has_advanced) {
+            archiver->has_new_map = false;
+            cluster_learn_members(archiver->client); /* In time, every node may be replaced. */
+        }
+        archiver_start_job(archiver);
+        archiver_save_retention(archiver, false);
+        archiver_report_health(archiver, archiver->has_advanced || has_more);
+        sleep_until(has_more ? 0 : next_at_ms);
+    }
+}
+
+/* Archives what was written before the signal, as far as the nodes serve it in time. */
+static void stop(struct archiver *archiver)
+{
+    if (archiver->job != NULL) {
+        archive_job_cancel(archiver->job);
+    }
+    if (archiver->reread != NULL) {
+        archive_job_cancel(archiver->reread);
+    }
+    for (const uint64_t end_ms = clock_monotonic_ms() + STOP_MS;
+         (archiver->job != NULL || archiver->reread != NULL) && clock_monotonic_ms() < end_ms;) {
+        (void)poll(NULL, 0, SLICE_MS);
+        archiver_finish_job(archiver);
+    }
+    const uint64_t end_ms = clock_monotonic_ms() + STOP_MS;
+    for (bool has_more = true;
+         has_more && !archiver->has_failed && clock_monotonic_ms() < end_ms;) {
+        has_more = read_logs(archiver);
+    }
+    char time[ARCHIVE_TIME_SIZE];
+    if (!archiver_commit(archiver)) {
+        if (archiver->committed_ms != 0) {
+            cluster_complain(archiver->client, "giving up: this archiver has reached %s",
+                             archive_time_text(archiver->committed_ms, time));
+        }
+        return;
+    }
+    archiver_store_catalog(archiver, true);
+    (void)hold_log(archiver); /* Otherwise the nodes hold a little more. */
+    archiver_save_retention(archiver, true);
+    if (archiver->committed_ms == 0) {
+        cluster_complain(archiver->client, "stopped: no time can be restored yet");
+    } else {
+        cluster_complain(archiver->client, "stopped: the last time that can be restored is %s",
+                         archive_time_text(archiver->committed_ms, time));
+    }
+}
+
+/* False after a message. The caller closes the archiver in any case. */
+static bool open_archiver(struct archiver *archiver,
+                          const struct backup_request *request,
+                          struct object_store *store)
+{
+    *archiver = (struct archiver){.request = request, .client = &request->client};
+    if (!cut_client_init(&archiver->cuts, archiver->client)) {
+        return false;
+    }
+    cluster_learn_members(archiver->client);
+    char unused[24];
+    char error[ARCHIVE_ERROR_SIZE];
+    const char *id = cluster_field(archiver->cuts.cluster, "cluster", unused);
+    uint64_t cluster_id = 0;
+    if (!manifest_read_hex(id, &cluster_id) || cluster_id == 0) {
+        cluster_complain(archiver->client, "%s is not in a cluster yet", archiver->client->http);
+        return false;
+    }
+    archiver->log = (struct log_client){.cuts = &archiver->cuts, .name = archiver->name};
+    if (log_client_check_right(&archiver->log) == Q_EINVAL) {
+        return false;
+    }
+    if (!archive_writer_open(&archiver->writer, store, cluster_id, error)) {
+        cluster_complain(archiver->client, "%s", error);
+        return false;
+    }
+    if (archive_end_warning(archiver->writer.archive) != NULL) {
+        cluster_complain(archiver->client, "warning: %s; continuing from what is there",
+                         archive_end_warning(archiver->writer.archive));
+    }
+    if (!object_store_creates_atomically(store)) {
+        cluster_complain(archiver->client,
+                         "warning: the server of %s has no conditional writes, so only a lease "
+                         "keeps two archivers apart",
+                         object_store_location(store));
+    }
+    archiver->catalog = &archiver->writer.archive->catalog;
+    (void)snprintf(archiver->name, sizeof archiver->name, "%016" PRIx64,
+                   archiver->catalog->archive_id);
+    return true;
+}
+
+static void close_archiver(struct archiver *archiver)
+{
+    log_tracker_free(archiver->tracker);
+    heap_free(archiver->map);
+    buf_deinit(&archiver->flushes);
+    event_names_deinit(&archiver->names);
+    heap_free(archiver->arguments);
+    archive_writer_close(&archiver->writer);
+    cut_client_deinit(&archiver->cuts);
+}
+
+enum cli_exit archiver_run(const struct backup_request *request,
+                           struct object_store *store,
+                           const struct archiver_options *options)
+{
+    struct archiver archiver;
+    if (!open_archiver(&archiver, request, store)) {
+        close_archiver(&archiver);
+        return CLI_ERROR;
+    }
+    archiver.options = *options;
+    archiver.map = heap_alloc(sizeof *archiver.map);
+    archiver.arguments = heap_alloc_raw(REQUEST_ARGS_MAX * sizeof *archiver.arguments);
+    archiver.advanced_at_ms = clock_monotonic_ms();
+    archiver.changed_at_ms = archiver.advanced_at_ms;
+    archiver.cataloged_at_ms = archiver.advanced_at_ms;
+    watch_signals();
+    cluster_complain(archiver.client, "%s archive %s in %s",
+                     archiver.catalog->base_count > 0 ? "resuming" : "taking the first base of",
+                     archiver.name, object_store_location(store));
+    archiver_start_first_job(&archiver);
+    follow(&archiver);
+    stop(&archiver);
+    const enum cli_exit code = archiver.has_failed ? CLI_ERROR : CLI_OK;
+    archiver_clear_health(&archiver);
+    if (archiver.job != NULL || archiver.reread != NULL) {
+        _Exit((int)code); /* The job waits for an answer, and uses what an exit would free. */
+    }
+    close_archiver(&archiver);
+    return code;
+}

@@ -1,0 +1,223 @@
+#include "cli/backup/archive/archiver/log_client.h"
+
+#include "base/err.h"
+#include "base/os/clock.h"
+#include "cli/connect/credentials.h"
+#include "cli/connect/http_client.h"
+
+/* The log is held for so long after the last report. */
+#define HOLD_MS    ((uint64_t)24 * 3600 * 1000)
+#define REFRESH_MS 30000
+/* After a failure, the members and their addresses are fetched again, but not more often. */
+#define REFRESH_SOON_MS 3000
+/* A node that hangs holds up all shards, so the timeout is short. It grows on a slow link. */
+#define TIMEOUT_MS_MIN 2000
+#define TIMEOUT_MS_MAX 300000
+
+/* Fetches the members again if that is due, and keeps what is known of them. */
+static void update_nodes(struct log_client *client, bool is_urgent)
+{
+    if (client->node_count > 0) {
+        if (clock_monotonic_ms() <
+            client->refreshed_at_ms + (is_urgent ? REFRESH_SOON_MS : REFRESH_MS)) {
+            return;
+        }
+        (void)cut_client_refresh(client->cuts); /* Else the last list is used. */
+    }
+    client->refreshed_at_ms = clock_monotonic_ms();
+    client->has_failure = false;
+    const json_t *members = json_object_get(client->cuts->cluster, "nodes");
+    struct log_node nodes[CLUSTER_NODES_MAX];
+    size_t count = 0;
+    for (; count < json_array_size(members) && count < CLUSTER_NODES_MAX; count++) {
+        const node_id id = (node_id)cluster_number(json_array_get(members, count), "number");
+        nodes[count] = (struct log_node){.id = id, .timeout_ms = TIMEOUT_MS_MIN};
+        for (size_t i = 0; i < client->node_count; i++) {
+            nodes[count] = client->nodes[i].id == id ? client->nodes[i] : nodes[count];
+        }
+    }
+    memcpy(client->nodes, nodes, count * sizeof *nodes);
+    client->node_count = count;
+}
+
+static bool call_node(struct log_client *client,
+                      struct log_node *node,
+                      struct http_call call,
+                      struct http_answer *out_answer)
+{
+    const uint64_t began_ms = clock_monotonic_ms();
+    if (node->retry_at_ms > 0) {
+        if (http_get(call.address, "/livez", TIMEOUT_MS_MIN, out_answer, client->error,
+                     sizeof client->error) != Q_OK) {
+            return false;
+        }
+        buf_deinit(&out_answer->body);
+    }
+    call.timeout_ms = (int)node->timeout_ms;
+    const int err = http_call(&call, out_answer, client->error, sizeof client->error);
+    const uint64_t needed_ms = 4 * (clock_monotonic_ms() - began_ms);
+    const uint64_t decayed_ms = node->timeout_ms - (node->timeout_ms - TIMEOUT_MS_MIN) / 16;
+    node->timeout_ms = needed_ms > TIMEOUT_MS_MAX ? TIMEOUT_MS_MAX
+                       : needed_ms > decayed_ms   ? needed_ms
+                                                  : decayed_ms;
+    return err == Q_OK;
+}
+
+/* The status is 0 without an answer. The caller owns the body. */
+static struct http_answer ask(struct log_client *client,
+                              struct log_node *node,
+                              struct http_call call)
+{
+    const uint64_t began_ms = clock_monotonic_ms();
+    struct http_answer answer = {0};
+    call.address = cut_client_address(client->cuts, node->id);
+    call.pool = client->cuts->pool;
+    call.cluster_id = json_string_value(json_object_get(client->cuts->cluster, "cluster"));
+    if (call.address == NULL || began_ms < node->retry_at_ms) {
+        client->has_failure = true;
+        return answer;
+    }
+    if (call_node(client, node, call, &answer)) {
+        if (answer.status != 200) {
+            (void)snprintf(client->error, sizeof client->error, "%s answers with status %d",
+                           call.address, answer.status);
+        }
+        node->retry_at_ms = 0;
+        return answer;
+    }
+    const uint64_t now_ms = clock_monotonic_ms();
+    node->retry_at_ms = now_ms + (now_ms - began_ms >= TIMEOUT_MS_MIN / 2 ? 2 * TIMEOUT_MS_MIN : 0);
+    client->has_failure = true;
+    return (struct http_answer){0};
+}
+
+/* Keeps a refusal in `refusal`, and frees any other answer. */
+static void note_answer(struct http_answer *answer, struct http_answer *refusal)
+{
+    if (answer->status / 100 == 4 && refusal->status == 0) {
+        *refusal = *answer;
+    } else {
+        buf_deinit(&answer->body);
+    }
+}
+
+static void complain(const struct log_client *client, const struct http_answer *refusal)
+{
+    const struct cluster_client *cluster = &client->cuts->client;
+    const struct bytes text = buf_bytes(&refusal->body);
+    json_t *json = json_loadb((const char *)text.data, text.size, 0, NULL);
+    if (refusal->status == 401 || refusal->status == 403) {
+        cluster_complain(
+            cluster,
+            "this needs a user with +@backup or @admin, and all keyspaces" CREDENTIALS_HINT);
+    } else if (refusal->status == 404) {
+        cluster_complain(cluster, "an archive needs cluster version 4: upgrade the nodes first");
+    } else {
+        (void)cluster_complain_of(cluster, refusal->status, json); /* The caller has its own. */
+    }
+    if (refusal->status == 421) {
+        cluster_complain(cluster, "to archive that cluster, give its archiver a new destination");
+    }
+    json_decref(json);
+}
+
+/* One node may refuse because it is behind, so a refusal counts only if no other has served. */
+static int conclude(struct log_client *client, bool is_served, struct http_answer *refusal)
+{
+    if (is_served) {
+        client->error[0] = '\0';
+    } else if (refusal->status != 0) {
+        complain(client, refusal);
+    }
+    buf_deinit(&refusal->body);
+    return is_served ? Q_OK : refusal->status != 0 ? Q_EINVAL : Q_EUNAVAILABLE;
+}
+
+/* A node checks the right before it rejects the empty body. */
+int log_client_check_right(struct log_client *client)
+{
+    update_nodes(client, false);
+    const struct http_call call = {
+        .method = "POST", .path = "/v1/cluster/log", .body = bytes_of_text("")};
+    struct http_answer refusal = {0};
+    bool is_served = false;
+    for (size_t i = 0; i < client->node_count && !is_served; i++) {
+        struct http_answer answer = ask(client, &client->nodes[i], call);
+        is_served = answer.status != 0 && answer.status != 401 && answer.status != 403;
+        note_answer(&answer, &refusal);
+    }
+    return conclude(client, is_served, &refusal);
+}
+
+int log_client_poll(struct log_client *client, struct log_tracker *tracker)
+{
+    const uint64_t version = (uint64_t)cluster_number(client->cuts->cluster, "version");
+    const uint64_t complete_ms = log_tracker_complete_ms(tracker);
+    update_nodes(client, client->has_failure || log_tracker_map(tracker)->version > version);
+    node_id ids[CLUSTER_NODES_MAX] = {0};
+    for (size_t i = 0; i < client->node_count; i++) {
+        ids[i] = client->nodes[i].id;
+    }
+    log_tracker_begin_round(tracker, ids, client->node_count);
+    struct buf request = {0};
+    struct http_answer refusal = {0};
+    bool is_served = log_tracker_gap(tracker) != NULL;
+    size_t place = 0;
+    for (node_id id = log_tracker_next_request(tracker, &request); id != NODE_NONE;
+         id = log_tracker_next_request(tracker, &request)) {
+        while (ids[place] != id) {
+            place++;
+        }
+        const struct http_call call = {
+            .method = "POST", .path = "/v1/cluster/log", .body = buf_bytes(&request)};
+        struct http_answer answer = ask(client, &client->nodes[place], call);
+        if (log_tracker_receive(tracker, answer.status == 200 ? buf_bytes(&answer.body)
+                                                              : bytes_of_text(""))) {
+            is_served = true;
+            client->last_place = place;
+        }
+        note_answer(&answer, &refusal);
+        buf_clear(&request);
+    }
+    buf_deinit(&request);
+    client->has_failure |= log_tracker_complete_ms(tracker) == complete_ms;
+    if (log_tracker_has_more(tracker)) {
+        refusal.status = 0; /* The next round asks the other nodes. */
+    }
+    return conclude(client, is_served, &refusal);
+}
+
+/* Nodes pass a report on, but one that begins or ends a hold goes to each, so that it is in force
+ * on return. */
+static int tell(struct log_client *client, const char *method, struct bytes body, bool tells_all)
+{
+    update_nodes(client, client->has_failure);
+    char path[128];
+    (void)snprintf(path, sizeof path, "/v1/cluster/archives/%s", client->name);
+    struct http_answer refusal = {0};
+    bool is_served = false;
+    for (size_t i = 0; i < client->node_count && (tells_all || !is_served); i++) {
+        struct log_node *node = &client->nodes[(client->last_place + i) % client->node_count];
+        struct http_answer answer =
+            ask(client, node, (struct http_call){.method = method, .path = path, .body = body});
+        is_served |= answer.status == 200 || (answer.status == 404 && body.size == 0);
+        note_answer(&answer, &refusal);
+    }
+    return conclude(client, is_served, &refusal);
+}
+
+int log_client_hold(struct log_client *client, struct bytes positions, uint64_t archived_ms)
+{
+    const struct log_report report = {
+        .hold_ms = HOLD_MS, .archived_ms = archived_ms, .positions = positions};
+    struct buf body = {0};
+    log_report_write(&body, &report);
+    const int err = tell(client, "PUT", buf_bytes(&body), positions.size == 0);
+    buf_deinit(&body);
+    return err;
+}
+
+int log_client_release(struct log_client *client)
+{
+    return tell(client, "DELETE", bytes_of_text(""), true);
+}

@@ -1,0 +1,11 @@
+/* Reminds a resumed log tracker of the archive's last entries, by which it detects a fork. */
+#ifndef Q_CLI_BACKUP_ARCHIVE_ARCHIVER_TRACKER_RESUME_H
+#define Q_CLI_BACKUP_ARCHIVE_ARCHIVER_TRACKER_RESUME_H
+
+#include "cli/backup/archive/archive.h"
+#include "db/archive/log_tracker.h"
+
+/* Reads the last segments. If they cannot be read, the tracker compares only terms. */
+void archive_recall(struct archive *archive, struct log_tracker *tracker);
+
+#endif

@@ -1,0 +1,334 @@
+#include "cli/backup/archive/format/chain.h"
+
+#include "base/err.h"
+#include "base/min_max.h"
+#include "cli/backup/archive/format/segment_header.h"
+
+#include <stdio.h>
+
+/* An archiver may delete an object between the listing that names it and its reading. */
+#define LOAD_ATTEMPTS 5
+/* The search for the last commit gives up after so many unreadable segments. */
+#define DAMAGED_SEGMENTS_MAX 100
+/* So many segments after an unreadable one are asked whether it was empty. */
+#define EMPTY_SEARCH_MAX 16
+
+static bool is_damage(int result)
+{
+    return result == Q_ENOTFOUND || result == Q_ECORRUPT;
+}
+
+/* ---- listings ---- */
+
+/* Each is one more than the highest number that was listed, or 0. */
+struct listed {
+    uint64_t packs;
+    uint64_t folders;
+    uint64_t segments;
+    uint64_t catalogs;
+};
+
+static bool note_name(void *context, const struct object_entry *entry)
+{
+    struct listed *listed = context;
+    char name[ARCHIVE_NAME_SIZE];
+    const char *slash = entry->is_folder ? strchr(entry->name, '/') : strrchr(entry->name, '/');
+    const uint64_t number = slash != NULL ? catalog_leading_number(slash + 1) : 0;
+    if (number > UINT64_MAX / (2 * ARCHIVE_PACK_SEGMENTS)) {
+        return true;
+    }
+    if (strcmp(entry->name, archive_pack_name(number, name)) == 0) {
+        listed->packs = number + 1;
+    } else if (strcmp(entry->name, archive_pack_folder(number, name)) == 0) {
+        listed->folders = number + 1;
+    } else if (strcmp(entry->name, archive_object_name(ENVELOPE_SEGMENT, number, name)) == 0) {
+        listed->segments = number + 1;
+    } else if (strcmp(entry->name, archive_object_name(ENVELOPE_CATALOG, number, name)) == 0) {
+        listed->catalogs = number + 1;
+    }
+    return true;
+}
+
+static int list_names(struct archive *archive, const char *prefix, struct listed *listed)
+{
+    const struct object_query query = {.prefix = prefix};
+    return archive_store_result(archive,
+                                object_store_list(archive->store, &query, note_name, listed));
+}
+
+int chain_find_end(struct archive *archive, uint64_t *out_end)
+{
+    struct listed listed = {0};
+    int result = list_names(archive, ARCHIVE_LOG, &listed);
+    /* A directory may have empty folders. */
+    for (uint64_t folder = listed.folders, tries = 0;
+         result == Q_OK && listed.segments == 0 && folder > listed.packs && tries < 2;
+         folder--, tries++) {
+        char name[ARCHIVE_NAME_SIZE];
+        result = list_names(archive, archive_pack_folder(folder - 1, name), &listed);
+    }
+    if (result == Q_OK) {
+        *out_end = listed.segments > 0 ? listed.segments : listed.packs * ARCHIVE_PACK_SEGMENTS;
+    }
+    return result;
+}
+
+int chain_find_catalog(struct archive *archive, uint64_t *out_number)
+{
+    struct listed listed = {0};
+    const int result = list_names(archive, ARCHIVE_CATALOGS, &listed);
+    if (result == Q_OK) {
+        *out_number = listed.catalogs > 0 ? listed.catalogs - 1 : 0;
+    }
+    return result;
+}
+
+/* ---- the last commit ---- */
+
+/* Makes the archive's error the reason why its end is unproven. */
+static void warn_of_end(struct archive *archive)
+{
+    (void)snprintf(archive->end_warning, sizeof archive->end_warning,
+                   "%.1000s, so the end of the archive is unproven: later objects may be lost",
+                   archive->error);
+    archive->is_damaged = true;
+}
+
+/* Applies the commit in segment `number`, if it has one. A LINK_PROGRESS needs its full link first:
+ * if the catalog does not have that, the result is Q_EAGAIN. */
+static int apply_segment(struct archive *archive, uint64_t number, struct link *out_link)
+{
+    char name[ARCHIVE_NAME_SIZE];
+    struct buf body = {0};
+    int result = archive_get_segment(archive, number, &body);
+    if (result != Q_OK) {
+        buf_deinit(&body);
+        return result;
+    }
+    const bool is_read = link_read(buf_bytes(&body), out_link);
+    if (is_read && out_link->kind == LINK_PROGRESS && out_link->full_link < number &&
+        !catalog_has_full_link(&archive->catalog, out_link->full_link)) {
+        result = Q_EAGAIN;
+    } else if (!is_read ||
+               (out_link->kind >= LINK_PROGRESS &&
+                !link_apply(out_link, number, link_hash(buf_bytes(&body)), &archive->catalog))) {
+        result = archive_decode_result(archive, archive_object_name(ENVELOPE_SEGMENT, number, name),
+                                       Q_ECORRUPT);
+    }
+    buf_deinit(&body);
+    return result;
+}
+
+/* Sets *number to the segment that is at fault. */
+static int apply_with_full_link(struct archive *archive, uint64_t *number)
+{
+    struct link link = {0};
+    int result = apply_segment(archive, *number, &link);
+    if (result != Q_EAGAIN) {
+        return result;
+    }
+    const uint64_t full_link = link.full_link;
+    /* A catalog that is later than the full link must not be replaced by it. */
+    result = full_link >= archive->catalog.end.segment ? apply_segment(archive, full_link, &link)
+                                                       : Q_EAGAIN;
+    if (is_damage(result)) {
+        *number = full_link;
+        return result;
+    }
+    result = result == Q_OK ? apply_segment(archive, *number, &link) : result;
+    char name[ARCHIVE_NAME_SIZE];
+    return result == Q_EAGAIN
+               ? archive_decode_result(
+                     archive, archive_object_name(ENVELOPE_SEGMENT, *number, name), Q_ECORRUPT)
+               : result;
+}
+
+/* Searches backwards from the end of the store to that of the catalog, which may be zeroed. */
+static int find_last_commit(struct archive *archive)
+{
+    uint64_t number = 0;
+    int result = chain_find_end(archive, &number);
+    archive->stored_end = number;
+    for (unsigned damaged = 0; result == Q_OK && number > archive->catalog.end.segment &&
+                               damaged < DAMAGED_SEGMENTS_MAX;) {
+        number--;
+        result = apply_with_full_link(archive, &number);
+        if (is_damage(result)) {
+            warn_of_end(archive);
+            archive->has_lost_end = true;
+            damaged++;
+            result = Q_OK;
+        }
+    }
+    return result;
+}
+
+/* ---- catalogs ---- */
+
+/* A numbered catalog replaces only one of the same archive. */
+static int load_catalog(struct archive *archive, uint64_t number)
+{
+    char name[ARCHIVE_NAME_SIZE];
+    struct buf body = {0};
+    struct catalog read = {0};
+    int result = archive_get(archive, ENVELOPE_CATALOG, number, &body);
+    const uint64_t id = archive->catalog.archive_id;
+    if (result == Q_OK && catalog_read(buf_bytes(&body), &read) &&
+        (number == 0 || (read.format == 2 && (id == 0 || id == read.archive_id)))) {
+        catalog_deinit(&archive->catalog);
+        archive->catalog = read;
+    } else if (result == Q_OK) {
+        catalog_deinit(&read);
+        result = archive_decode_result(archive, archive_object_name(ENVELOPE_CATALOG, number, name),
+                                       Q_ECORRUPT);
+    }
+    buf_deinit(&body);
+    return result;
+}
+
+static int load_chain(struct archive *archive, uint64_t catalog_number)
+{
+    if (archive->catalog.format == 1) { /* A late request of an archiver that wrote format 1. */
+        catalog_deinit(&archive->catalog);
+        (void)archive_decode_result(archive, ARCHIVE_CATALOG, Q_ECORRUPT);
+        warn_of_end(archive);
+    }
+    int result = catalog_number > 0 ? load_catalog(archive, catalog_number) : Q_OK;
+    if (is_damage(result)) {
+        warn_of_end(archive);
+    } else if (result != Q_OK) {
+        return result;
+    }
+    const uint64_t known_end = archive->catalog.end.segment;
+    const uint64_t known_ms = catalog_latest_ms(&archive->catalog);
+    const bool is_final = archive->catalog.is_final;
+    archive->catalog.is_final = false;
+    result = find_last_commit(archive);
+    /* The first numbered catalog is written before the first link. */
+    if (result == Q_OK && catalog_number == 0 && !archive->is_damaged &&
+        archive->catalog.end.segment > known_end) {
+        (void)snprintf(archive->error, sizeof archive->error,
+                       "the catalog in %s/" ARCHIVE_CATALOGS " is missing",
+                       object_store_location(archive->store));
+        warn_of_end(archive);
+    }
+    if (!archive->is_damaged && !archive->catalog.is_rebuilt) {
+        const uint64_t latest_ms = catalog_latest_ms(&archive->catalog);
+        archive->proven_ms = catalog_needs_segments_from(&archive->catalog, known_end)
+                                 ? min_u64(known_ms, latest_ms)
+                                 : latest_ms;
+        archive->is_end_recorded = is_final && archive->stored_end <= known_end;
+    }
+    return result;
+}
+
+static int load_once(struct archive *archive)
+{
+    struct object_store *store = archive->store;
+    catalog_deinit(&archive->catalog);
+    *archive = (struct archive){.store = store};
+    const int root_result = load_catalog(archive, 0);
+    char root_error[ARCHIVE_ERROR_SIZE];
+    memcpy(root_error, archive->error, sizeof root_error);
+    if (is_damage(root_result)) {
+        warn_of_end(archive);
+    } else if (root_result != Q_OK) {
+        return root_result;
+    }
+    uint64_t number = 0;
+    int result = chain_find_catalog(archive, &number);
+    if (result != Q_OK) {
+        return result;
+    }
+    if (archive->catalog.format == 1 && number == 0) { /* Its catalog is the commit. */
+        archive->proven_ms = catalog_latest_ms(&archive->catalog);
+        archive->is_end_recorded = true;
+        return Q_OK;
+    }
+    result = load_chain(archive, number);
+    if (result == Q_OK && archive->catalog.format == 0) {
+        memcpy(archive->error, root_error, sizeof root_error);
+        return root_result != Q_OK ? root_result
+                                   : archive_decode_result(archive, ARCHIVE_CATALOG, Q_ECORRUPT);
+    }
+    return result;
+}
+
+int chain_load(struct archive *archive)
+{
+    int result = load_once(archive);
+    for (unsigned i = 1; i < LOAD_ATTEMPTS && result == Q_OK && archive->is_damaged; i++) {
+        result = load_once(archive);
+    }
+    if (result == Q_OK && !archive->is_damaged && archive->catalog.is_rebuilt) {
+        (void)snprintf(archive->end_warning, sizeof archive->end_warning,
+                       "the catalog was rebuilt, so the end of the archive is unproven: later "
+                       "objects may be lost");
+    }
+    return result;
+}
+
+/* ---- reading the log ---- */
+
+/* False if the segment cannot be read, or is void. */
+static bool read_item_end(struct archive *archive, uint64_t number, uint64_t *out_item_end)
+{
+    if (number >= archive->catalog.end.segment) {
+        *out_item_end = archive->catalog.item_end;
+        return true;
+    }
+    struct buf body = {0};
+    struct link link;
+    const bool is_read = !catalog_is_void(&archive->catalog, number) &&
+                         archive_get_segment(archive, number, &body) == Q_OK &&
+                         link_read(buf_bytes(&body), &link);
+    if (is_read) {
+        *out_item_end = link.kind != LINK_NONE ? link.item_end : UINT64_MAX;
+    }
+    buf_deinit(&body);
+    return is_read;
+}
+
+uint64_t chain_find_empty_end(struct archive *archive, uint64_t number)
+{
+    if (archive->catalog.format == 1) {
+        return number;
+    }
+    if (archive->catalog.item_end <= number) {
+        return archive->catalog.end.segment;
+    }
+    char error[ARCHIVE_ERROR_SIZE];
+    memcpy(error, archive->error, sizeof error);
+    uint64_t item_end = UINT64_MAX;
+    uint64_t later = number + 1;
+    bool is_read = read_item_end(archive, later, &item_end);
+    while (!is_read && later < number + EMPTY_SEARCH_MAX) {
+        is_read = read_item_end(archive, ++later, &item_end);
+    }
+    if (!is_read) { /* The rest of a pack may be lost. */
+        later = (later / ARCHIVE_PACK_SEGMENTS + 1) * ARCHIVE_PACK_SEGMENTS;
+        is_read = read_item_end(archive, later, &item_end);
+    }
+    memcpy(archive->error, error, sizeof error);
+    return is_read && item_end <= number ? later : number;
+}
+
+int chain_check_link(struct archive *archive, uint64_t number, struct bytes body, uint64_t *hash)
+{
+    const struct catalog *catalog = &archive->catalog;
+    struct link link = {0};
+    const bool continues = link_read(body, &link) && (*hash == 0 || link.previous_hash == *hash);
+    *hash = link.kind != LINK_NONE ? link_hash(body) : 0;
+    const bool is_head = catalog->head_hash != 0 && number + 1 == catalog->end.segment;
+    if (continues && (!is_head || *hash == catalog->head_hash)) {
+        return Q_OK;
+    }
+    char name[ARCHIVE_NAME_SIZE];
+    (void)snprintf(archive->error, sizeof archive->error,
+                   "%s/%s %s: one of them is from another copy of the archive",
+                   object_store_location(archive->store),
+                   archive_object_name(ENVELOPE_SEGMENT, number, name),
+                   continues ? "is not the segment that the catalog names"
+                             : "does not continue the segment before it");
+    return Q_ECORRUPT;
+}

@@ -1,0 +1,215 @@
+/* Is what the new cluster holds what the backup holds?
+ *
+ * Both are sums over keys, so it does not matter that the shards are others. Keys whose time comes
+ * soon are left out on both sides: they may be gone on one of them before the other is asked. Of
+ * a key with siblings or expiring fields only those that expire soon are left out.
+ */
+#include "base/err.h"
+#include "cli/backup/restore/live_sums.h"
+#include "cli/backup/restore/restore.h"
+#include "cli/text/plural.h"
+
+#include <stdio.h>
+#include <string.h>
+
+/* Left out is what expires so soon; more when the cluster takes longer to be asked. */
+#define SOON_MS   (UINT64_C(10) * 60 * 1000)
+#define TRIES_MAX 3
+/* What Q.REPLACE adds to one key. */
+#define REPLACE_SIBLINGS_MAX 64
+
+struct stored_shard {
+    const struct restore *restore;
+    const json_t *data;
+    char error[OBJECT_ERROR_SIZE];
+};
+
+static int read_stored_shard(void *source, record_visit_fn visit, void *context)
+{
+    struct stored_shard *shard = source;
+    return restore_read(shard->restore, shard->data, visit, context, shard->error);
+}
+
+/* Of a keyspace in the backup. */
+static bool sum_backup(const struct restore *restore,
+                       const json_t *keyspace,
+                       struct live_sums *sums)
+{
+    const json_t *data = json_object_get(keyspace, "data");
+    for (size_t i = 0; i < json_array_size(data); i++) {
+        struct shard_chain chain;
+        struct stored_shard shard = {.restore = restore, .data = json_array_get(data, i)};
+        manifest_get_chain(shard.data, &chain);
+        if (restore->writer.expiring + restore->writer.skipped == 0) {
+            sums->keys += chain.keys; /* It is what the manifest says. */
+            sums->digest += chain.digest;
+        } else if (live_sums_add(sums, read_stored_shard, &shard) != Q_OK) {
+            cluster_complain(&restore->request->client, "%s", shard.error);
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Q_OK; Q_EAGAIN: it took so long that keys beyond alive_ms may be gone; or a sentence was said. */
+static int sum_shard(struct cut_client *cuts, int64_t shard, struct live_sums *sums)
+{
+    struct shard_table table = {0};
+    int result = Q_EGONE;
+    for (int tries = 0; tries < TRIES_MAX && result == Q_EGONE; tries++) {
+        struct cut cut = {0};
+        const int opened = cut_open(cuts, shard, &cut);
+        if (opened != Q_OK) {
+            return opened;
+        }
+        cut.format = sums->format;
+        result = cut.time_ms >= sums->alive_ms ? Q_EAGAIN
+                                               : cut_read_table(cuts, &cut, sums->alive_ms, &table);
+        cut_close(cuts, &cut);
+    }
+    if (result == Q_OK) {
+        sums->keys += table.keys;
+        sums->digest += table.digest;
+    } else if (result != Q_EAGAIN) {
+        cluster_complain(&cuts->client, "the contents of shard %lld could not be asked for",
+                         (long long)shard);
+    }
+    shard_table_deinit(&table);
+    return result;
+}
+
+/* Of a keyspace in the cluster, by its name there. */
+static int sum_cluster(struct cut_client *cuts, const char *name, struct live_sums *sums)
+{
+    json_t *cluster = json_incref(cuts->cluster); /* Opening may replace it. */
+    const json_t *shards = json_object_get(cluster, "shards");
+    int result = Q_OK;
+    for (size_t i = 0; i < json_array_size(shards) && result == Q_OK; i++) {
+        const json_t *shard = json_array_get(shards, i);
+        if (strcmp(json_string_value(json_object_get(shard, "keyspace")), name) == 0) {
+            result = sum_shard(cuts, cluster_number(shard, "id"), sums);
+        }
+    }
+    json_decref(cluster);
+    return result;
+}
+
+static bool check_keyspace(struct restore *restore, struct cut_client *cuts, const json_t *keyspace)
+{
+    const json_t *number = json_object_get(keyspace, "number");
+    const bool is_first = json_is_integer(number) && json_integer_value(number) == 0;
+    const char *name = json_string_value(json_object_get(keyspace, "name"));
+    const unsigned format = cut_record_format(restore->cluster, keyspace);
+    uint64_t soon_ms = SOON_MS;
+    struct live_sums there = {0};
+    int result = Q_EAGAIN;
+    for (int tries = 0; tries < TRIES_MAX && result == Q_EAGAIN; tries++) {
+        const uint64_t now_ms = cluster_time_now_ms(restore->writer.time);
+        there = (struct live_sums){.alive_ms = now_ms + soon_ms, .format = format};
+        result = sum_cluster(cuts, is_first ? restore->marker : name, &there);
+        soon_ms *= 10;
+    }
+    struct live_sums here = {.alive_ms = there.alive_ms, .format = format};
+    if (result == Q_EAGAIN) {
+        cluster_complain(&cuts->client, "the cluster's clock has jumped ahead during the restore: "
+                                        "correct it, and repeat the command");
+    }
+    if (result != Q_OK || !sum_backup(restore, keyspace, &here)) {
+        return false;
+    }
+    if (here.keys == there.keys && here.digest == there.digest) {
+        return true;
+    }
+    const bool is_single = restore->name[0] != '\0';
+    cluster_complain(
+        &cuts->client,
+        "keyspace %s is NOT what the backup holds: %llu %s there, %llu here, or other "
+        "contents%s",
+        name, (unsigned long long)there.keys, plural(there.keys, "key", "keys"),
+        (unsigned long long)here.keys,
+        is_single ? ""
+                  : ". If clients have written meanwhile keep them away; then repeat the command");
+    if (is_single) {
+        restore_single_advise(restore);
+    }
+    return false;
+}
+
+/* Visits a record: Q_EINVAL when it takes cluster version 2 to write it. */
+static int refuse_new_states(void *context, const struct record *record)
+{
+    (void)context;
+    const bool is_beyond_replace =
+        record->kind == RECORD_SIBLINGS &&
+        (record->count > REPLACE_SIBLINGS_MAX || record->expires_ms != 0);
+    const bool is_new = record_format_of(record->kind) > RECORD_FORMAT_1;
+    return is_new || is_beyond_replace ? Q_EINVAL : Q_OK;
+}
+
+static bool is_keyspace_supported(const struct restore *restore, const json_t *keyspace)
+{
+    const json_t *data = json_object_get(keyspace, "data");
+    char scratch[24];
+    char error[OBJECT_ERROR_SIZE] = "";
+    int result = Q_OK;
+    const bool is_raft = strcmp(cluster_field(keyspace, "engine", scratch), "leaderless") != 0;
+    if (cluster_number(restore->cluster, "cluster_version") >= 2 ||
+        (is_raft && restore->record_format <= RECORD_FORMAT_1)) {
+        return true;
+    }
+    for (size_t i = 0; i < json_array_size(data) && result == Q_OK; i++) {
+        result = restore_read(restore, json_array_get(data, i), refuse_new_states, NULL, error);
+    }
+    if (result == Q_EINVAL && error[0] == '\0') {
+        char what[100] = "a sorted set or a stream";
+        if (!is_raft) {
+            (void)snprintf(what, sizeof what,
+                           "a key with expiring siblings, more than %d siblings or several types",
+                           REPLACE_SIBLINGS_MAX);
+        }
+        cluster_complain(
+            &restore->request->client,
+            "keyspace %s has %s, which needs cluster version 2. Nothing was changed: "
+            "restore into a new cluster of this release, or run `quorate upgrade finalize`",
+            cluster_field(keyspace, "name", scratch), what);
+    } else if (result != Q_OK) {
+        cluster_complain(&restore->request->client, "%s", error);
+    }
+    return result == Q_OK;
+}
+
+bool restore_is_supported(const struct restore *restore)
+{
+    const bool has_functions =
+        restore->name[0] == '\0' && json_object_get(restore->manifest, "functions") != NULL;
+    const bool has_bitmaps = restore->record_format >= RECORD_FORMAT_5;
+    const int needed = has_bitmaps ? 5 : 3;
+    if ((has_functions || restore->record_format >= RECORD_FORMAT_3) &&
+        cluster_number(restore->cluster, "cluster_version") < needed) {
+        const char *what = has_functions ? "functions" : "hash fields that expire";
+        cluster_complain(&restore->request->client,
+                         "the backup has %s, which need cluster version %d. "
+                         "Nothing was changed: restore into a new cluster of this release, or run "
+                         "`quorate upgrade finalize`",
+                         has_bitmaps ? "bitmaps of more than 16 MiB" : what, needed);
+        return false;
+    }
+    const json_t *keyspaces = json_object_get(restore->manifest, "keyspaces");
+    bool is_supported = true;
+    for (size_t i = 0; i < json_array_size(keyspaces) && is_supported; i++) {
+        is_supported = is_keyspace_supported(restore, json_array_get(keyspaces, i));
+    }
+    return is_supported;
+}
+
+bool restore_check(struct restore *restore)
+{
+    struct cut_client cuts;
+    const json_t *keyspaces = json_object_get(restore->manifest, "keyspaces");
+    bool is_same = cut_client_init(&cuts, &restore->request->client);
+    for (size_t i = 0; i < json_array_size(keyspaces) && is_same; i++) {
+        is_same = check_keyspace(restore, &cuts, json_array_get(keyspaces, i));
+    }
+    cut_client_deinit(&cuts);
+    return is_same;
+}

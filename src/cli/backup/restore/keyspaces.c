@@ -1,0 +1,525 @@
+/* The keyspaces of a cluster that is being restored. */
+#include "base/bytes.h"
+#include "base/err.h"
+#include "base/os/clock.h"
+#include "cli/admin/quorum.h"
+#include "cli/admin/reshard.h"
+#include "cli/backup/restore/once.h"
+#include "cli/backup/restore/restore.h"
+#include "cli/script_numbers.h"
+#include "cli/text/plural.h"
+
+#include <poll.h>
+#include <string.h>
+
+#define NUMBER_MAX     9999
+#define VALUE_SIZE_ANY 16777216 /* What was stored may be larger than what may be sent today. */
+#define PATH_SIZE      200
+#define RF_DEFAULT     3
+#define SINGLE_HINT    ". --keyspace restores one keyspace into a running cluster"
+
+static const char *name_of(const json_t *keyspace)
+{
+    return json_string_value(json_object_get(keyspace, "name"));
+}
+
+const json_t *restore_find_keyspace(const json_t *keyspaces, const char *field, const json_t *value)
+{
+    for (size_t i = 0; i < json_array_size(keyspaces); i++) {
+        const json_t *keyspace = json_array_get(keyspaces, i);
+        if (json_equal(json_object_get(keyspace, field), value)) {
+            return keyspace;
+        }
+    }
+    return NULL;
+}
+
+/* The keyspace in which connections begin; every cluster has it. NULL in a backup without it. */
+const json_t *restore_find_first(const json_t *keyspaces)
+{
+    for (size_t i = 0; i < json_array_size(keyspaces); i++) {
+        const json_t *number = json_object_get(json_array_get(keyspaces, i), "number");
+        if (json_is_integer(number) && json_integer_value(number) == 0) {
+            return json_array_get(keyspaces, i);
+        }
+    }
+    return NULL;
+}
+
+bool restore_is_unfinished(const json_t *keyspace)
+{
+    char scratch[24];
+    return bytes_starts_with(bytes_of_text(cluster_field(keyspace, "name", scratch)),
+                             RESTORE_MARKER_PREFIX);
+}
+
+json_t *restore_fetch_cluster(const struct cluster_client *client)
+{
+    json_t *cluster = cluster_fetch(client, client->errors);
+    json_t *keyspaces = json_object_get(cluster, "keyspaces");
+    for (size_t i = json_array_size(keyspaces); i > 0; i--) {
+        if (cluster_truth(json_array_get(keyspaces, i - 1), "provisional")) {
+            (void)json_array_remove(keyspaces, i - 1);
+        }
+    }
+    return cluster;
+}
+
+int restore_change(
+    const struct restore *restore, const char *method, const char *path, json_t *body, int expected)
+{
+    const struct cluster_client *client = &restore->request->client;
+    json_t *answer = NULL;
+    bool was_in_doubt = false;
+    const int status = cluster_ask_until_served(client, method, path, body, &answer, &was_in_doubt);
+    bool is_done = status == 200;
+    if (was_in_doubt && (status == 404 || (status == 409 && strcmp(method, "POST") == 0))) {
+        /* An earlier attempt may have renamed or created the keyspace. */
+        json_t *cluster = restore_fetch_cluster(client);
+        is_done = restore_find_keyspace(json_object_get(cluster, "keyspaces"), "name",
+                                        json_object_get(body, "name")) != NULL;
+        json_decref(cluster);
+    }
+    if (!is_done && status != expected) {
+        (void)cluster_complain_of(client, status, answer);
+    }
+    json_decref(answer);
+    json_decref(body);
+    return is_done ? 200 : status;
+}
+
+bool restore_alter(const struct restore *restore, const char *name, json_t *body)
+{
+    char path[PATH_SIZE];
+    (void)snprintf(path, sizeof path, "/v1/cluster/keyspaces/%s", name);
+    return restore_change(restore, "PATCH", path, body, 200) == 200;
+}
+
+/* ---- may it begin? ---- */
+
+bool restore_first_is_empty(struct restore *restore, const char *name)
+{
+    int64_t keys = 0;
+    const struct cluster_client *client = &restore->request->client;
+    const char *question = cluster_session_exact_dbsize(&restore->session);
+    if (cluster_session_ask_number(&restore->session, question, &keys) != Q_OK) {
+        cluster_complain(client,
+                         "%s does not say whether the cluster is empty: %s; --host and "
+                         "--port name another node's address for Redis clients",
+                         restore->session.locator->address, restore->session.error);
+        return false;
+    }
+    if (keys > 0 && restore->name[0] != '\0') {
+        cluster_complain(client,
+                         "keyspace %s exists and holds %lld %s. Nothing was changed: delete "
+                         "them first, or choose another name with --as",
+                         name, (long long)keys, plural((uint64_t)keys, "key", "keys"));
+    } else if (keys > 0) {
+        cluster_complain(
+            client,
+            "the cluster is not empty: keyspace %s holds %lld %s. A backup is "
+            "restored into a new cluster: start one, or delete these keys first" SINGLE_HINT,
+            name, (long long)keys, plural((uint64_t)keys, "key", "keys"));
+    }
+    return keys == 0;
+}
+
+static bool is_new(struct restore *restore, const json_t *keyspaces, const json_t *first)
+{
+    for (size_t i = 0; i < json_array_size(keyspaces); i++) {
+        const json_t *keyspace = json_array_get(keyspaces, i);
+        if (keyspace != first) {
+            cluster_complain(&restore->request->client,
+                             "the cluster has a keyspace %s. A backup is restored into a new "
+                             "cluster: start one, or drop this keyspace first" SINGLE_HINT,
+                             name_of(keyspace));
+            return false;
+        }
+    }
+    return restore_first_is_empty(restore, name_of(first));
+}
+
+bool restore_may_begin(struct restore *restore)
+{
+    const struct cluster_client *client = &restore->request->client;
+    const json_t *keyspaces = json_object_get(restore->cluster, "keyspaces");
+    const json_t *first = restore_find_first(keyspaces);
+    bool may = false;
+    if (first == NULL) {
+        cluster_complain(client, "the cluster has no keyspace of number 0 yet: wait until it is "
+                                 "formed");
+    } else if (strcmp(name_of(first), restore->marker) == 0) {
+        cluster_complain(client, "a restore of this backup has broken off here: it is done again");
+        restore->is_repeated = true;
+        may = true;
+    } else if (restore_is_unfinished(first)) {
+        cluster_complain(client, "another backup is being restored here, or was not to its end: "
+                                 "start a new cluster");
+    } else {
+        may = is_new(restore, keyspaces, first);
+    }
+    return may;
+}
+
+/* ---- making them ---- */
+
+/* What a node says of how many there are: "rf". */
+static json_t *choose_rf(const struct restore *restore, const json_t *keyspace, int64_t processes)
+{
+    const char *asked = restore->request->rf;
+    const json_t *was = json_object_get(keyspace, "rf");
+    int64_t number = 0;
+    if (asked[0] != '\0') {
+        return bytes_to_int64(bytes_of_text(asked), &number) ? json_integer(number)
+                                                             : json_string(asked);
+    }
+    if (json_is_string(was) && strcmp(json_string_value(was), "given") == 0) {
+        /* Where they were says nothing about the new nodes. */
+        return json_integer(processes < RF_DEFAULT ? processes : RF_DEFAULT);
+    }
+    if (!json_is_integer(was) || json_integer_value(was) <= processes) {
+        return json_deep_copy(was);
+    }
+    cluster_complain(&restore->request->client,
+                     "keyspace %s had %lld replicas and gets %lld, for there are no more nodes; "
+                     "`quorate keyspace alter %s --rf %lld` when there are",
+                     name_of(keyspace), (long long)json_integer_value(was), (long long)processes,
+                     name_of(keyspace), (long long)json_integer_value(was));
+    return json_integer(processes);
+}
+
+static void copy_field(json_t *to, const json_t *from, const char *field)
+{
+    (void)json_object_set(to, field, json_object_get(from, field));
+}
+
+/* The default is left unsaid: nodes of 0.1.0 refuse the field. */
+static void copy_full_order(json_t *to, const json_t *from)
+{
+    const char *order = json_string_value(json_object_get(from, "order"));
+    if (order != NULL && strcmp(order, "full") == 0) {
+        copy_field(to, from, "order");
+    }
+}
+
+/* The prefix rules to restore, borrowed from the backup's keyspace; NULL = none. */
+static json_t *prefixes_of(const struct restore *restore, const json_t *keyspace)
+{
+    json_t *prefixes = json_object_get(keyspace, "prefixes");
+    if (json_array_size(prefixes) == 0) {
+        return NULL;
+    }
+    if (cluster_number(restore->cluster, "cluster_version") < 4) {
+        cluster_complain(
+            &restore->request->client,
+            "warning: prefix rules are not restored, because they need cluster version 4");
+        return NULL;
+    }
+    return prefixes;
+}
+
+/* The first keyspace gets its shards and prefix rules, which is quick as long as it is empty. */
+static bool reshard_first(const struct restore *restore, const json_t *wanted)
+{
+    json_t *prefixes = prefixes_of(restore, wanted);
+    if (restore->request->shards == 0 && prefixes == NULL) {
+        return true;
+    }
+    json_t *splits = json_array();
+    struct reshard_request request = {.client = restore->request->client,
+                                      .keyspace = restore->marker,
+                                      .shards = restore->request->shards,
+                                      .splits = splits,
+                                      .prefixes = prefixes};
+    request.client.out = request.client.errors; /* It is no result of this command. */
+    request.client.output = CLI_TABLE;
+    const bool is_done = reshard_run(&request) == CLI_OK;
+    json_decref(splits);
+    return is_done;
+}
+
+/* The first keyspace is there: it takes the settings, and a name by which it is known. */
+static bool take_first(struct restore *restore, const json_t *cluster, int64_t processes)
+{
+    const json_t *there = restore_find_first(json_object_get(cluster, "keyspaces"));
+    const json_t *wanted = restore_find_first(json_object_get(restore->manifest, "keyspaces"));
+    json_t *body = json_object();
+    (void)json_object_set_new(body, "name", json_string(restore->marker));
+    if (wanted != NULL) {
+        (void)json_object_set_new(body, "rf", choose_rf(restore, wanted, processes));
+        (void)json_object_set_new(body, "value_size_max", json_integer(VALUE_SIZE_ANY));
+    }
+    return restore_alter(restore, name_of(there), body) &&
+           (wanted == NULL || reshard_first(restore, wanted));
+}
+
+bool restore_number_is_used(const struct restore *restore, const json_t *keyspaces, int64_t number)
+{
+    json_t *json = json_integer(number);
+    const bool is_used = restore_find_keyspace(keyspaces, "number", json) != NULL ||
+                         restore_find_keyspace(restore->backup_keyspaces, "number", json) != NULL;
+    json_decref(json);
+    return is_used;
+}
+
+/* A number for SELECT that neither the cluster nor the backup uses. */
+static uint16_t free_number(const struct restore *restore, const json_t *cluster)
+{
+    for (int64_t number = NUMBER_MAX; number > 0; number--) {
+        if (!restore_number_is_used(restore, json_object_get(cluster, "keyspaces"), number)) {
+            return (uint16_t)number;
+        }
+    }
+    return 0; /* There are fewer keyspaces than numbers. */
+}
+
+static bool create(struct restore *restore,
+                   const json_t *keyspace,
+                   uint16_t number,
+                   int64_t processes)
+{
+    const char *placement = json_string_value(json_object_get(keyspace, "placement"));
+    const bool may_have_others = strcmp(placement, "ranges") != 0 && strcmp(placement, "full") != 0;
+    json_t *body = json_object();
+    copy_field(body, keyspace, "name");
+    copy_field(body, keyspace, "engine");
+    copy_field(body, keyspace, "conflicts");
+    copy_field(body, keyspace, "placement");
+    copy_field(body, keyspace, "shards");
+    copy_field(body, keyspace, "virtual_nodes");
+    copy_field(body, keyspace, "level");
+    copy_field(body, keyspace, "floor");
+    if (json_array_size(json_object_get(keyspace, "splits")) > 0) {
+        copy_field(body, keyspace, "splits");
+    }
+    if (prefixes_of(restore, keyspace) != NULL) {
+        copy_field(body, keyspace, "prefixes");
+    }
+    if (restore->request->shards > 0 && may_have_others) {
+        (void)json_object_set_new(body, "shards", json_integer(restore->request->shards));
+    }
+    (void)json_object_set_new(body, "rf", choose_rf(restore, keyspace, processes));
+    (void)json_object_set_new(body, "number", json_integer(number));
+    (void)json_object_set_new(body, "value_size_max", json_integer(VALUE_SIZE_ANY));
+    return restore_change(restore, "POST", "/v1/cluster/keyspaces", body, 200) == 200;
+}
+
+/* Finds or makes one of the others. */
+static bool make_other(struct restore *restore, size_t place, int64_t processes)
+{
+    const struct cluster_client *client = &restore->request->client;
+    const json_t *keyspace = json_array_get(json_object_get(restore->manifest, "keyspaces"), place);
+    json_t *cluster = restore_fetch_cluster(client);
+    if (cluster == NULL) {
+        return false;
+    }
+    const json_t *there = restore_find_keyspace(json_object_get(cluster, "keyspaces"), "name",
+                                                json_object_get(keyspace, "name"));
+    const json_t *number = json_object_get(there != NULL ? there : keyspace, "number");
+    bool is_made = true;
+    restore->numbers[place] = json_is_integer(number) ? (uint16_t)json_integer_value(number)
+                                                      : free_number(restore, cluster);
+    if (there == NULL) {
+        is_made = create(restore, keyspace, restore->numbers[place], processes);
+    } else if (!json_is_integer(number)) { /* It was made, and has lost its number again. */
+        is_made = restore_alter(restore, name_of(keyspace),
+                                json_pack("{s:i}", "number", (int)restore->numbers[place]));
+    }
+    json_decref(cluster);
+    return is_made;
+}
+
+bool restore_make_keyspaces(struct restore *restore)
+{
+    const struct cluster_client *client = &restore->request->client;
+    const json_t *keyspaces = json_object_get(restore->manifest, "keyspaces");
+    const json_t *first = restore_find_first(keyspaces);
+    json_t *cluster = restore_fetch_cluster(client);
+    if (cluster == NULL) {
+        return false;
+    }
+    const int64_t processes = (int64_t)quorum_normal_count(cluster);
+    const bool leaves_first = first == NULL && restore->name[0] != '\0';
+    bool is_made = leaves_first || take_first(restore, cluster, processes);
+    json_decref(cluster);
+    for (size_t i = 0; i < json_array_size(keyspaces) && is_made; i++) {
+        if (json_array_get(keyspaces, i) != first) {
+            is_made = make_other(restore, i, processes);
+        }
+    }
+    return is_made;
+}
+
+/* ---- the end ---- */
+
+/* For keyspace 0 when the backup has none: "default", unless the backup uses that name. */
+static json_t *unused_name(const json_t *keyspaces)
+{
+    json_t *name = json_string("default");
+    for (unsigned i = 0; restore_find_keyspace(keyspaces, "name", name) != NULL; i++) {
+        json_decref(name);
+        name = json_sprintf("default-%u", i);
+    }
+    return name;
+}
+
+/* Only once the data are in: they may be over it. */
+static void copy_restrictions(json_t *to, const json_t *from)
+{
+    if (json_object_get(from, "quota") != NULL) {
+        copy_field(to, from, "quota");
+    }
+    if (json_object_get(from, "cross_shard") != NULL) {
+        copy_field(to, from, "cross_shard");
+    }
+}
+
+/* The new cluster may have other zones, or be too old for leader zones. */
+static void copy_leader_zone(const struct restore *restore, json_t *to, const json_t *from)
+{
+    const json_t *zone = json_object_get(from, "leader_zone");
+    if (!json_is_string(zone)) {
+        return;
+    }
+    const json_t *nodes = json_object_get(restore->cluster, "nodes");
+    bool has_zone = false;
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        has_zone = has_zone || json_equal(json_object_get(json_array_get(nodes, i), "zone"), zone);
+    }
+    if (has_zone && cluster_number(restore->cluster, "cluster_version") >= 4) {
+        copy_field(to, from, "leader_zone");
+        return;
+    }
+    char quoted[80] = "";
+    (void)json_dumpb(zone, quoted, sizeof quoted - 1, JSON_ENCODE_ANY | JSON_ENSURE_ASCII);
+    cluster_complain(&restore->request->client,
+                     "warning: the leader zone %s is not restored, because %s. Set one with "
+                     "`quorate keyspace alter %s --leader-zone ZONE`",
+                     quoted, has_zone ? "it needs cluster version 4" : "no node is in it",
+                     restore->name[0] != '\0' ? restore->name : name_of(from));
+}
+
+/* Scripts must go on naming the restored data as they did when they wrote it. */
+static void copy_script_numbers(const struct restore *restore, json_t *to, const json_t *from)
+{
+    const bool is_legacy = script_numbers_were_legacy(restore->manifest, from);
+    const char *setting = is_legacy ? "legacy" : "shortest";
+    if (cluster_number(restore->cluster, "cluster_version") >= 5) {
+        (void)json_object_set_new(to, "script_numbers", json_string(setting));
+        /* An archive has no `program`, and its cluster had at least version 4. */
+        if (json_object_get(from, "script_numbers") == NULL &&
+            json_object_get(restore->manifest, "program") != NULL &&
+            from == json_array_get(json_object_get(restore->manifest, "keyspaces"), 0)) {
+            cluster_complain(
+                &restore->request->client,
+                "the backup does not record how scripts wrote numbers, so `%s` is assumed. If its "
+                "cluster was %s version 4, run `quorate keyspace alter NAME --script-numbers %s`",
+                setting, is_legacy ? "at" : "below", is_legacy ? "shortest" : "legacy");
+        }
+    } else if (is_legacy != script_numbers_are_legacy(restore->cluster, NULL)) {
+        cluster_complain(&restore->request->client,
+                         "warning: this cluster gives the fractions of scripts another text than "
+                         "the backup's cluster did. If they are part of names, upgrade it and run "
+                         "`quorate keyspace alter %s --script-numbers %s`",
+                         restore->name[0] != '\0' ? restore->name : name_of(from), setting);
+    }
+}
+
+/* `there` is the restored keyspace, and `name` what it is going to be called. */
+static void keep_cross_slot(const struct cluster_client *client,
+                            const json_t *there,
+                            bool crosses_shards,
+                            const char *name)
+{
+    if (cluster_number(there, "shards") > 1 && crosses_shards) {
+        return;
+    }
+    if (cluster_number(there, "shards") > 1) {
+        cluster_complain(client,
+                         "warning: clients used keys of different hash slots together in keyspace "
+                         "%s. It now has several shards, so such commands fail with CROSSSLOT",
+                         name);
+        return;
+    }
+    char path[PATH_SIZE];
+    json_t *answer = NULL;
+    (void)snprintf(path, sizeof path, "/v1/cluster/keyspaces/%s", name_of(there));
+    if (cluster_ask(client, "PATCH", path, json_pack("{s:b}", "cross_slot", 1), &answer) != 200) {
+        cluster_complain(client,
+                         "warning: clients use keys of different hash slots together in keyspace "
+                         "%s, which this cluster has not recorded: do not reshard it",
+                         name);
+    }
+    json_decref(answer);
+}
+
+bool restore_mark_cross_slot(const struct restore *restore)
+{
+    const struct cluster_client *client = &restore->request->client;
+    const json_t *keyspaces = json_object_get(restore->manifest, "keyspaces");
+    json_t *cluster = restore_fetch_cluster(client);
+    if (cluster == NULL) {
+        return false;
+    }
+    for (size_t i = 0; i < json_array_size(keyspaces); i++) {
+        const json_t *keyspace = json_array_get(keyspaces, i);
+        json_t *number = json_integer(restore->numbers[i]);
+        const json_t *there =
+            restore_find_keyspace(json_object_get(cluster, "keyspaces"), "number", number);
+        json_decref(number);
+        if (there != NULL && cluster_truth(keyspace, "cross_slot") &&
+            cluster_number(keyspace, "shards") == 1) {
+            keep_cross_slot(client, there,
+                            cluster_number(cluster, "cluster_version") >= 3 &&
+                                json_object_get(keyspace, "cross_shard") == NULL,
+                            restore->name[0] != '\0' ? restore->name : name_of(keyspace));
+        }
+    }
+    json_decref(cluster);
+    return true;
+}
+
+json_t *restore_final_settings(const struct restore *restore, const json_t *keyspace)
+{
+    json_t *body = json_object();
+    copy_field(body, keyspace, "number");
+    copy_field(body, keyspace, "value_size_max");
+    copy_full_order(body, keyspace);
+    copy_restrictions(body, keyspace);
+    copy_leader_zone(restore, body, keyspace);
+    copy_script_numbers(restore, body, keyspace);
+    return body;
+}
+
+bool restore_name_keyspaces(struct restore *restore)
+{
+    const json_t *keyspaces = json_object_get(restore->manifest, "keyspaces");
+    const json_t *first = restore_find_first(keyspaces);
+    bool is_done = true;
+    for (size_t i = 0; i < json_array_size(keyspaces) && is_done; i++) {
+        const json_t *keyspace = json_array_get(keyspaces, i);
+        if (keyspace != first) {
+            is_done = restore_alter(restore, name_of(keyspace),
+                                    restore_final_settings(restore, keyspace));
+        }
+    }
+    /* Its name last: as long as it has the other one, all of this may be done again. */
+    json_t *body = json_object();
+    if (first != NULL) {
+        copy_field(body, first, "name");
+        copy_field(body, first, "level");
+        copy_field(body, first, "floor");
+        copy_field(body, first, "value_size_max");
+        copy_full_order(body, first);
+        copy_restrictions(body, first);
+        copy_leader_zone(restore, body, first);
+        copy_script_numbers(restore, body, first);
+    } else {
+        (void)json_object_set_new(body, "name", unused_name(keyspaces));
+    }
+    restore_once_record_keys(restore, body);
+    if (!is_done) {
+        json_decref(body);
+    }
+    return is_done && restore_alter(restore, restore->marker, body);
+}

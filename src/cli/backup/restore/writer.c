@@ -1,0 +1,327 @@
+#include "cli/backup/restore/writer.h"
+
+#include "base/err.h"
+#include "db/types/type.h"
+
+#include <stdio.h>
+
+/* A node takes 1,000 commands of a connection at a time. With a batch of several times that, it
+ * applies some while it syncs the next, and idles only between batches. */
+#define COMMANDS_MAX 16000
+#define BATCH_SIZE   ((size_t)4 * 1024 * 1024)
+/* Of one RPUSH: far below what a request may have. */
+#define ELEMENTS_MAX  1000
+#define ELEMENTS_SIZE ((size_t)512 * 1024)
+/* Of one MSET, and of a value in it. */
+#define STRINGS_SIZE    ((size_t)64 * 1024)
+#define STRINGS_MAX     1000
+#define JOINED_SIZE_MAX 4096
+/* Q.WITH REQID id */
+#define PREFIX_COUNT 3
+/* Clocks may differ: a REQID's time may be 10 minutes behind the leader's and one ahead. */
+#define ID_BEHIND_MS (UINT64_C(4) * 60 * 1000)
+
+void restore_writer_deinit(struct restore_writer *writer)
+{
+    resp_batch_deinit(&writer->removals);
+    resp_batch_deinit(&writer->writes);
+    resp_batch_deinit(&writer->expiries);
+    part_reader_deinit(&writer->parts);
+    buf_deinit(&writer->strings);
+    buf_deinit(&writer->key);
+    buf_deinit(&writer->elements);
+}
+
+static int run(struct restore_writer *writer, struct resp_batch *batch)
+{
+    return cluster_session_write(writer->session, batch, writer->refused, writer->refused_context);
+}
+
+static void push_strings(struct restore_writer *writer)
+{
+    const struct bytes name = bytes_of_text("MSET");
+    const struct resp_pieces pieces = {.first = &name,
+                                       .first_count = 1,
+                                       .middle = buf_bytes(&writer->strings),
+                                       .middle_count = 2 * writer->string_count};
+    if (writer->string_count > 0) {
+        resp_batch_add_pieces(&writer->writes, &pieces);
+    }
+    buf_clear(&writer->strings);
+    writer->string_count = 0;
+}
+
+int restore_writer_flush(struct restore_writer *writer)
+{
+    push_strings(writer);
+    int result = run(writer, &writer->removals);
+    result = result == Q_OK ? run(writer, &writer->writes) : result;
+    result = result == Q_OK ? run(writer, &writer->expiries) : result;
+    /* Of keys that were given up meanwhile. */
+    return result == Q_OK ? run(writer, &writer->removals) : result;
+}
+
+static int flush_if_full(struct restore_writer *writer)
+{
+    const bool is_full =
+        writer->writes.count >= COMMANDS_MAX || buf_size(&writer->writes.bytes) >= BATCH_SIZE;
+    return is_full ? restore_writer_flush(writer) : Q_OK;
+}
+
+static bool is_over(const struct restore_writer *writer, uint64_t expires_ms)
+{
+    return expires_ms != 0 && expires_ms <= writer->now_ms;
+}
+
+static struct bytes number_text(uint64_t number, uint8_t out[20])
+{
+    return bytes_of(out, bytes_from_int64((int64_t)number, out));
+}
+
+/* ---- strings ---- */
+
+static int take_string(struct restore_writer *writer, const struct record_part *part)
+{
+    uint8_t expiry_text[20];
+    uint8_t position_text[20];
+    const struct bytes key = buf_bytes(&writer->key);
+    const struct bytes expiry = number_text(part->expires_ms, expiry_text);
+    const bool is_alone = writer->parts.kind == RECORD_STRING;
+    if (writer->merges && (writer->keeps_siblings || !is_alone)) {
+        const struct bytes words[] = {bytes_of_text("Q.RESTORE"),
+                                      key,
+                                      bytes_of_text("STRING"),
+                                      number_text(writer->position, position_text),
+                                      expiry,
+                                      part->value};
+        resp_batch_add(&writer->writes, words, 6);
+        return flush_if_full(writer);
+    }
+    if (is_alone && writer->joins_strings && part->expires_ms == 0 &&
+        part->value.size <= JOINED_SIZE_MAX) {
+        resp_word(&writer->strings, key);
+        resp_word(&writer->strings, part->value);
+        if (++writer->string_count >= STRINGS_MAX || buf_size(&writer->strings) >= STRINGS_SIZE) {
+            push_strings(writer);
+        }
+        return flush_if_full(writer);
+    }
+    if (is_alone) {
+        const struct bytes words[] = {bytes_of_text("SET"), key, part->value, bytes_of_text("PXAT"),
+                                      expiry};
+        resp_batch_add(&writer->writes, words, part->expires_ms != 0 ? 5 : 3);
+        return flush_if_full(writer);
+    }
+    /* Siblings are ordered by the time of their writes, so each waits for the one before. */
+    const int result = writer->parts_taken > 1 ? restore_writer_flush(writer) : Q_OK;
+    const struct bytes words[] = {bytes_of_text("Q.REPLACE"), key, bytes_of(NULL, 0), part->value};
+    resp_batch_add(&writer->writes, words, 4);
+    return result;
+}
+
+/* ---- collections ---- */
+
+/* RPUSH is the one command that must not take effect twice. */
+static void push_list(struct restore_writer *writer, struct resp_pieces pieces)
+{
+    char id[64];
+    (void)snprintf(id, sizeof id, "%llu-%016llx_%llu",
+                   (unsigned long long)(cluster_time_now_ms(writer->time) - ID_BEHIND_MS),
+                   (unsigned long long)writer->id, (unsigned long long)++writer->last_push);
+    const struct bytes first[PREFIX_COUNT + 2] = {
+        bytes_of_text("Q.WITH"), bytes_of_text("REQID"), bytes_of_text(id),
+        bytes_of_text(type_list.restore), buf_bytes(&writer->key)};
+    /* 0.1.0 takes each option once: an element that reads like one of these stays an element. */
+    const struct bytes last[] = {bytes_of_text("LEVEL"), bytes_of_text("linearizable"),
+                                 bytes_of_text("REQID"), bytes_of_text(id)};
+    const bool has_prefix = writer->session->has_option_prefix;
+    pieces.first = has_prefix ? first : first + PREFIX_COUNT;
+    pieces.first_count = has_prefix ? PREFIX_COUNT + 2 : 2;
+    pieces.last = last;
+    pieces.last_count = has_prefix ? 0 : 4;
+    resp_batch_add_pieces(&writer->writes, &pieces);
+}
+
+/* The elements that wait, if any, become a command. */
+static void push(struct restore_writer *writer)
+{
+    if (writer->element_count == 0) {
+        return;
+    }
+    const bool is_hash = writer->kind == RECORD_HASH;
+    const char *name = writer->merges ? "Q.RESTORE" : type_of_record(writer->kind)->restore;
+    const struct bytes first[] = {bytes_of_text(name), buf_bytes(&writer->key),
+                                  bytes_of_text(is_hash ? "HASH" : "SET")};
+    const struct resp_pieces pieces = {.first = first,
+                                       .first_count = writer->merges ? 3 : 2,
+                                       .middle = buf_bytes(&writer->elements),
+                                       .middle_count = writer->element_count};
+    if (writer->kind == RECORD_LIST) {
+        push_list(writer, pieces);
+    } else {
+        resp_batch_add_pieces(&writer->writes, &pieces);
+    }
+    buf_clear(&writer->elements);
+    writer->element_count = 0;
+}
+
+/* More of the collection follows. */
+static int push_and_go_on(struct restore_writer *writer)
+{
+    push(writer);
+    return writer->kind == RECORD_LIST ? restore_writer_flush(writer) : flush_if_full(writer);
+}
+
+/* A node of 0.1.0 looks for options in the last two arguments. So a command ends with a list
+ * element that reads like an option, and such a member or field has a command to itself. */
+static int take_element(struct restore_writer *writer, const struct record_part *part, bool is_last)
+{
+    const bool has_name = part_has_name(part->kind);
+    const bool is_ambiguous = !writer->session->has_option_prefix &&
+                              resp_is_like_option(has_name ? part->name : part->value);
+    const size_t size = buf_size(&writer->elements) + part->name.size + part->value.size;
+    const bool begins_command = part->kind != writer->kind || size > ELEMENTS_SIZE ||
+                                writer->element_count >= ELEMENTS_MAX ||
+                                (is_ambiguous && part->kind != RECORD_LIST);
+    const int result = begins_command && writer->element_count > 0 ? push_and_go_on(writer) : Q_OK;
+    if (result != Q_OK || writer->is_given_up) {
+        return result;
+    }
+    writer->kind = part->kind;
+    if (has_name) {
+        resp_word(&writer->elements, part->name);
+    }
+    resp_word(&writer->elements, part->value);
+    writer->element_count += has_name ? 2 : 1;
+    return is_ambiguous && !is_last ? push_and_go_on(writer) : Q_OK;
+}
+
+static int take_expiring_field(struct restore_writer *writer, const struct record_part *part)
+{
+    uint8_t text[20];
+    const struct bytes words[] = {bytes_of_text("HSETEX"),
+                                  buf_bytes(&writer->key),
+                                  bytes_of_text("PXAT"),
+                                  number_text(part->expires_ms, text),
+                                  bytes_of_text("FIELDS"),
+                                  bytes_of_text("1"),
+                                  part->name,
+                                  part->value};
+    resp_batch_add(&writer->writes, words, sizeof words / sizeof words[0]);
+    return flush_if_full(writer);
+}
+
+void restore_writer_give_up(struct restore_writer *writer, struct bytes key)
+{
+    const struct bytes words[] = {bytes_of_text("DEL"), key};
+    resp_batch_add(&writer->removals, words, 2);
+    if (bytes_equal(key, buf_bytes(&writer->key))) {
+        writer->is_given_up = true;
+        writer->element_count = 0;
+        buf_clear(&writer->elements);
+    }
+}
+
+void restore_writer_parse(struct bytes command, struct bytes *out_name, struct bytes *out_key)
+{
+    const bool has_prefix = bytes_equal(resp_word_of(command, 0), bytes_of_text("Q.WITH"));
+    const size_t place = has_prefix ? PREFIX_COUNT : 0;
+    *out_name = resp_word_of(command, place);
+    *out_key = resp_word_of(command, place + 1);
+}
+
+/* ---- keys ---- */
+
+/* Of a collection. Strings carry their own. */
+static uint64_t collection_expiry(const struct restore_writer *writer)
+{
+    const enum record_kind kind = writer->parts.kind;
+    return kind == RECORD_STRING || kind == RECORD_SIBLINGS ? 0 : writer->parts.expires_ms;
+}
+
+void restore_writer_begin_key(struct restore_writer *writer,
+                              enum record_kind kind,
+                              struct bytes key,
+                              uint64_t expires_ms)
+{
+    writer->parts.kind = kind;
+    writer->parts.expires_ms = expires_ms;
+    writer->is_given_up = false;
+    writer->position = 0;
+    writer->parts_taken = 0;
+    buf_clear(&writer->key);
+    buf_append(&writer->key, key);
+    writer->bytes += key.size;
+}
+
+/* What an earlier run has left is deleted, unless the write replaces it anyway. */
+static void clear_key(struct restore_writer *writer)
+{
+    const enum record_kind kind = writer->parts.kind;
+    const bool is_replaced = kind == RECORD_STRING ? writer->keeps_siblings
+                                                   : kind != RECORD_SET || writer->replaces_sets;
+    if (writer->is_repeated && is_replaced) {
+        const struct bytes words[] = {bytes_of_text("DEL"), buf_bytes(&writer->key)};
+        resp_batch_add(&writer->removals, words, 2);
+    }
+}
+
+static int take_part(struct restore_writer *writer, const struct record_part *part, bool is_last)
+{
+    writer->position++;
+    writer->expiring += part->expires_ms != 0;
+    if (is_over(writer, part->expires_ms) || is_over(writer, collection_expiry(writer))) {
+        return Q_OK;
+    }
+    if (writer->parts_taken++ == 0) {
+        clear_key(writer);
+    }
+    writer->bytes += part->name.size + part->value.size;
+    if (part->kind == RECORD_STRING) {
+        return take_string(writer, part);
+    }
+    return part->expires_ms != 0 ? take_expiring_field(writer, part)
+                                 : take_element(writer, part, is_last);
+}
+
+int restore_writer_add_part(struct restore_writer *writer, const struct record_part *part)
+{
+    if (part->kind == RECORD_BITMAP) {
+        writer->parts.kind = RECORD_BITMAP;
+    }
+    return take_part(writer, part, false);
+}
+
+int restore_writer_end_key(struct restore_writer *writer)
+{
+    if (writer->parts_taken == 0) {
+        writer->skipped++;
+        return Q_OK;
+    }
+    push(writer);
+    writer->written++;
+    if (collection_expiry(writer) != 0) {
+        uint8_t text[20];
+        const struct bytes words[] = {bytes_of_text("PEXPIREAT"), buf_bytes(&writer->key),
+                                      number_text(collection_expiry(writer), text)};
+        resp_batch_add(&writer->expiries, words, 3);
+        writer->expiring++;
+    }
+    return flush_if_full(writer);
+}
+
+int restore_writer_take(void *context, const struct record *record)
+{
+    struct restore_writer *writer = context;
+    struct record_part part;
+    if (record->kind != RECORD_ELEMENT) {
+        restore_writer_begin_key(writer, record->kind, record->key, record->expires_ms);
+    }
+    if (writer->is_given_up || !part_reader_take(&writer->parts, record, &part)) {
+        return Q_OK;
+    }
+    const int result = take_part(writer, &part, record->is_last);
+    return result == Q_OK && record->is_last && !writer->is_given_up
+               ? restore_writer_end_key(writer)
+               : result;
+}

@@ -1,0 +1,385 @@
+/* One shard of a backup: what has changed is fetched, the rest is taken from the old one. */
+#include "base/err.h"
+#include "base/min_max.h"
+#include "base/os/clock.h"
+#include "cli/backup/backup.h"
+#include "cli/backup/format/shard_spool.h"
+#include "db/archive/row_page.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+/* Leaders that die one after the other are no bad luck any more. */
+#define TRIES_MAX 10
+/* Well within a cut's lease of 60 s (node/control/backup/backup_snapshot.h). */
+#define RENEW_MS 15000
+/* Slots that have not changed are fetched, too, when asking twice would cost more. */
+#define GAP_MAX ((uint64_t)16 * 1024)
+
+/* A node that does not answer, or not for one of its cuts, is not asked for the others either: they
+ * are made anew when their turn comes. */
+static void forget_cuts(struct backup *backup, const char *address)
+{
+    char lost[sizeof backup->shards->cut.address];
+    (void)snprintf(lost, sizeof lost, "%s", address);
+    for (size_t i = 0; i < backup->shard_count; i++) {
+        struct cut *cut = &backup->shards[i].cut;
+        if (strcmp(cut->address, lost) == 0) {
+            cut->address[0] = '\0';
+        }
+    }
+}
+
+/* Cuts that are not read yet would be dropped. */
+static void keep_cuts(struct backup *backup)
+{
+    const uint64_t now_ms = clock_monotonic_ms();
+    if (now_ms < backup->renew_at_ms) {
+        return;
+    }
+    backup->renew_at_ms = now_ms + RENEW_MS;
+    for (size_t i = 0; i < backup->shard_count; i++) {
+        const struct backup_shard *shard = &backup->shards[i];
+        if (shard->data == NULL && shard->cut.address[0] != '\0' &&
+            !cut_renew(&backup->cuts, &shard->cut)) {
+            forget_cuts(backup, shard->cut.address);
+        }
+    }
+}
+
+bool backup_tick(void *context)
+{
+    struct backup *backup = context;
+    const struct backup_request *request = backup->request;
+    const double part = backup->shard_progress < 1 ? backup->shard_progress : 1;
+    keep_cuts(backup);
+    progress_tell(&backup->progress,
+                  ((double)backup->done_count + part) / (double)backup->shard_count,
+                  backup->fetched + backup->reused);
+    backup->is_cancelled |= request->on_progress != NULL && !request->on_progress(request->context);
+    return !backup->is_cancelled;
+}
+
+/* Fetches the slots [at, end) of the table. */
+static int fetch(struct backup *backup,
+                 const struct cut *cut,
+                 struct shard_writer *writer,
+                 size_t at,
+                 size_t end)
+{
+    const struct shard_slot *slots = writer->scan.table->slots;
+    const struct cut_run run = {
+        .content = "records", .from = slots[at].slot, .to = slots[end - 1].slot + 1u};
+    uint64_t left = 0;
+    for (size_t i = at; i < end; i++) {
+        left += slots[i].size;
+    }
+    /* An END comes last, which is not kept. */
+    size_t end_left = RECORD_END_SIZE;
+    struct buf page = {0};
+    int result = Q_OK;
+    for (uint64_t number = 0; result == Q_OK && (left > 0 || end_left > 0); number++) {
+        buf_clear(&page);
+        result = cut_read_page(&backup->cuts, cut, &run, number, &page);
+        const struct bytes bytes = buf_bytes(&page);
+        const size_t size = bytes.size < left ? bytes.size : (size_t)left;
+        if (result == Q_OK && bytes.size - size > end_left) {
+            result = Q_EPROTO;
+        }
+        if (result == Q_OK) {
+            left -= size;
+            end_left -= bytes.size - size;
+            backup->fetched += size;
+            result = shard_writer_add(writer, bytes_of(bytes.data, size));
+            result = result == Q_ECORRUPT ? Q_EPROTO : result;
+        }
+        backup->shard_progress = (double)writer->scan.at / (double)writer->scan.table->count;
+        result = result == Q_OK && !backup_tick(backup) ? Q_EUNAVAILABLE : result;
+    }
+    buf_deinit(&page);
+    return result;
+}
+
+/* Behind the last slot of the run to be fetched that begins at `at`. */
+static size_t find_end(const struct backup *backup, const struct shard_table *table, size_t at)
+{
+    size_t end = at + 1;
+    uint64_t gap = 0;
+    for (size_t i = end; i < table->count && gap <= GAP_MAX; i++) {
+        if (backup_old_find(&backup->old, &table->slots[i]) == NULL) {
+            end = i + 1;
+            gap = 0;
+        } else {
+            gap += table->slots[i].size;
+        }
+    }
+    return end;
+}
+
+static int write_records(struct backup *backup, const struct cut *cut, struct shard_writer *writer)
+{
+    const struct shard_table *table = writer->scan.table;
+    int result = Q_OK;
+    size_t at = 0;
+    while (at < table->count && result == Q_OK) {
+        const struct old_slot *old = backup_old_find(&backup->old, &table->slots[at]);
+        if (old != NULL) {
+            result = backup_old_copy(&backup->old, old, writer);
+            backup->reused += old->sums.size;
+            at++;
+        } else {
+            const size_t end = find_end(backup, table, at);
+            result = fetch(backup, cut, writer, at, end);
+            at = end;
+        }
+    }
+    return result;
+}
+
+void backup_set_data(struct backup_shard *shard,
+                     const struct shard_chain *chain,
+                     size_t shared_count)
+{
+    const struct cut *cut = &shard->cut;
+    json_t *data = json_object();
+    (void)json_object_set_new(data, "shard", json_integer(shard->id));
+    (void)json_object_set_new(data, "index", json_integer(shard->index));
+    (void)json_object_set_new(data, "log_index", json_integer((json_int_t)cut->index));
+    (void)json_object_set_new(data, "term", json_integer((json_int_t)cut->term));
+    (void)json_object_set_new(data, "time_ms", json_integer((json_int_t)cut->time_ms));
+    manifest_set_chain(data, chain);
+    shard->data = data;
+    shard->shared_count = shared_count;
+}
+
+void backup_need_format(struct backup *backup, unsigned format)
+{
+    backup->format = format > backup->format ? format : backup->format;
+}
+
+uint32_t backup_file_number(const struct backup *backup, const struct backup_shard *shard)
+{
+    return (uint32_t)(shard - backup->shards);
+}
+
+/* The newest that the release of the cluster's version reads; the two have the same numbers. */
+static unsigned format_limit(const struct backup *backup)
+{
+    const int64_t version = cluster_number(backup->cuts.cluster, "cluster_version");
+    return version > 1 ? (unsigned)version : RECORD_FORMAT_1;
+}
+
+/* Once the node has read all keys of the cut. */
+static void settle_format(struct backup *backup, const struct cut *cut, struct shard_table *table)
+{
+    if (table->keys == 0 || table->format > RECORD_FORMAT_1) {
+        return;
+    }
+    const unsigned seen = cut_seen_format(&backup->cuts, cut);
+    const unsigned format = seen > 0 ? seen : format_limit(backup);
+    table->format =
+        format >= RECORD_FORMAT_5 ? RECORD_FORMAT_5 : (unsigned)min_u64(format, RECORD_FORMAT_3);
+}
+
+int backup_read_table(struct backup *backup,
+                      const struct backup_shard *shard,
+                      struct shard_table *out_table)
+{
+    const int result = cut_read_table(&backup->cuts, &shard->cut, 0, out_table);
+    if (result == Q_OK) {
+        settle_format(backup, &shard->cut, out_table);
+    }
+    return result;
+}
+
+int backup_finish_file(struct backup *backup,
+                       struct backup_shard *shard,
+                       struct shard_writer *writer)
+{
+    const struct shard_table *table = writer->scan.table;
+    const int result = shard_writer_finish(writer);
+    if (result == Q_OK) {
+        const struct shard_chain chain = {
+            .files = {writer->out.file}, .count = 1, .keys = table->keys, .digest = table->digest};
+        backup_set_data(shard, &chain, 0);
+        backup_need_format(backup, table->format);
+    }
+    return result;
+}
+
+/* Shares the files of an old shard that has the same contents, if they are sound. */
+static bool share_old(struct backup *backup,
+                      struct backup_shard *shard,
+                      const struct shard_table *table)
+{
+    const json_t *old = backup_old_find_same(&backup->old, table);
+    const unsigned format = old != NULL ? backup_old_format(&backup->old, old) : 0;
+    if (old == NULL || format > format_limit(backup) ||
+        backup_old_read(&backup->old, old, NULL, NULL) != Q_OK) {
+        return false;
+    }
+    struct shard_chain chain;
+    manifest_get_chain(old, &chain);
+    backup_set_data(shard, &chain, chain.count);
+    backup_need_format(backup, format);
+    backup->reused += table->size;
+    return true;
+}
+
+static int copy_slots(struct backup *backup, struct backup_shard *shard)
+{
+    struct shard_table table = {0};
+    int result = backup_read_table(backup, shard, &table);
+    if (result != Q_OK) {
+        return result;
+    }
+    backup_old_turn_to(&backup->old, shard->keyspace, shard->index);
+    if (!share_old(backup, shard, &table)) {
+        struct shard_writer writer;
+        result =
+            shard_writer_open(&writer, backup->store, backup_file_number(backup, shard), &table);
+        result = result == Q_OK ? write_records(backup, &shard->cut, &writer) : result;
+        result = result == Q_OK ? backup_finish_file(backup, shard, &writer) : result;
+        shard_writer_deinit(&writer);
+    }
+    shard_table_deinit(&table);
+    return result;
+}
+
+/* Q_ESTALE: the spool has failed. */
+static int fill_spool(struct backup *backup,
+                      const struct backup_shard *shard,
+                      struct shard_spool *spool,
+                      struct shard_table *table)
+{
+    const struct cut_run run = {.content = "records", .to = SHARD_SLOTS_MAX};
+    const char *placement = json_string_value(json_object_get(shard->keyspace, "placement"));
+    const int64_t slot_sharers =
+        strcmp(placement, "slots") == 0 ? cluster_number(shard->keyspace, "shards") : 1;
+    struct buf page = {0};
+    int result = Q_EAGAIN;
+    for (uint64_t number = 0; result == Q_EAGAIN; number++) {
+        buf_clear(&page);
+        result = cut_read_page(&backup->cuts, &shard->cut, &run, number, &page);
+        result = result == Q_OK ? shard_spool_add(spool, buf_bytes(&page), table) : result;
+        backup->fetched += buf_size(&page) - (result == Q_OK ? RECORD_END_SIZE : 0);
+        backup->shard_progress = (double)table->count * (double)slot_sharers / SHARD_SLOTS_MAX;
+        result = result == Q_EAGAIN && !backup_tick(backup) ? Q_EUNAVAILABLE : result;
+    }
+    buf_deinit(&page);
+    return result == Q_EIO ? Q_ESTALE : result;
+}
+
+/* Likewise. */
+static int drain_spool(struct backup *backup,
+                       struct shard_spool *spool,
+                       struct shard_writer *writer)
+{
+    struct bytes records;
+    int result = Q_OK;
+    do {
+        result = shard_spool_take(spool, &records) ? shard_writer_add(writer, records) : Q_ECORRUPT;
+        result = result == Q_OK && !backup_tick(backup) ? Q_EUNAVAILABLE : result;
+    } while (result == Q_OK && records.size > 0);
+    return result == Q_ECORRUPT ? Q_ESTALE : result;
+}
+
+/* Computes the table from the records, so that the node reads the shard only once. Q_ESTALE: there
+ * is no spool, or it has failed. */
+static int copy_through_spool(struct backup *backup, struct backup_shard *shard)
+{
+    struct shard_spool *spool = shard_spool_new(backup->store);
+    struct shard_table table = {.format = shard->cut.format};
+    int result = spool != NULL ? fill_spool(backup, shard, spool, &table) : Q_ESTALE;
+    if (result == Q_OK) {
+        struct shard_writer writer;
+        settle_format(backup, &shard->cut, &table);
+        result =
+            shard_writer_open(&writer, backup->store, backup_file_number(backup, shard), &table);
+        result = result == Q_OK ? drain_spool(backup, spool, &writer) : result;
+        result = result == Q_OK ? backup_finish_file(backup, shard, &writer) : result;
+        shard_writer_deinit(&writer);
+    }
+    shard_table_deinit(&table);
+    shard_spool_free(spool);
+    return result;
+}
+
+static int copy_rows(struct backup *backup, struct backup_shard *shard)
+{
+    const struct cut_run run = {.content = "rows"};
+    struct data_writer writer;
+    struct buf page = {0};
+    bool is_last = false;
+    int result = rows_file_open(&writer, backup->store, backup_file_number(backup, shard));
+    for (uint64_t number = 0; result == Q_OK && !is_last; number++) {
+        buf_clear(&page);
+        result = cut_read_page(&backup->cuts, &shard->cut, &run, number, &page);
+        backup->fetched += buf_size(&page);
+        result = result == Q_OK ? rows_file_add(&writer, buf_bytes(&page)) : result;
+        result = result == Q_OK && !backup_tick(backup) ? Q_EUNAVAILABLE : result;
+        is_last = result == Q_OK && row_page_is_last(buf_bytes(&page));
+    }
+    result = result == Q_OK ? data_writer_commit(&writer) : result;
+    if (result == Q_OK) {
+        backup_set_data(shard, &(struct shard_chain){.files = {writer.file}, .count = 1}, 0);
+        backup_need_format(backup, MANIFEST_FORMAT_CHAINS);
+    }
+    data_writer_close(&writer);
+    buf_deinit(&page);
+    return result;
+}
+
+/* Q_EGONE: the cut is lost. */
+static int try_copy(struct backup *backup, struct backup_shard *shard)
+{
+    backup->shard_progress = 0;
+    if (shard->has_rows) {
+        return copy_rows(backup, shard);
+    }
+    shard->cut.format = cut_record_format(backup->map, shard->keyspace);
+    const int result = backup->old.manifest != NULL ? backup_copy_changes(backup, shard)
+                                                    : copy_through_spool(backup, shard);
+    return result == Q_ESTALE ? copy_slots(backup, shard) : result;
+}
+
+int backup_copy_shard(struct backup *backup, struct backup_shard *shard)
+{
+    const struct cluster_client *client = &backup->request->client;
+    int result = Q_EGONE;
+    for (int tries = 0; tries < TRIES_MAX && result == Q_EGONE; tries++) {
+        if (tries > 0) {
+            cluster_complain(
+                client, "the cut of shard %" PRId64 " is lost with its node: it is copied anew",
+                shard->id);
+            const int opened = backup_cut_again(backup, shard);
+            if (opened != Q_OK) {
+                return opened;
+            }
+        }
+        result = try_copy(backup, shard);
+    }
+    const struct cut last = shard->cut;
+    cut_close(&backup->cuts, &shard->cut);
+    if (backup->is_cancelled) {
+        return Q_EUNAVAILABLE;
+    }
+    if (result == Q_EGONE) {
+        cluster_complain(client, "shard %" PRId64 " was lost %d times: the cluster is too restless",
+                         shard->id, TRIES_MAX);
+    } else if (result == Q_EIO) {
+        cluster_complain(client, "writing the backup failed: %s",
+                         object_store_error(backup->store));
+    } else if (result == Q_ECORRUPT) {
+        cluster_complain(client,
+                         "the backup %s is damaged or cannot be read; do without --since: %s",
+                         backup->request->since, backup->old.error);
+    } else if (result != Q_OK) {
+        cluster_complain(client,
+                         "%s did not send what it had announced for shard %" PRId64
+                         ": if it runs a newer release than " QUORATE_VERSION
+                         ", use that release's quorate backup",
+                         last.address, shard->id);
+    }
+    return result;
+}

@@ -1,0 +1,74 @@
+#include "cli/backup/users.h"
+
+#include <string.h>
+
+#define RECORDS_PATH "/v1/cluster/user-records"
+
+static bool is_default(const json_t *user)
+{
+    char unused[24];
+    return strcmp(cluster_field(user, "name", unused), "default") == 0;
+}
+
+bool backup_users_fetch(const struct cluster_client *client, json_t **out_users)
+{
+    json_t *answer = NULL;
+    const int status = cluster_ask(client, "GET", RECORDS_PATH, NULL, &answer);
+    *out_users = json_incref(json_object_get(answer, "users"));
+    if (status == 404) {
+        cluster_complain(client,
+                         "the backup will have no users: %s runs a release that cannot "
+                         "export them",
+                         client->http);
+    } else if (!json_is_array(*out_users)) {
+        (void)cluster_complain_of(client, status, answer);
+        cluster_complain(client, "the users could not be read; --no-users leaves them out");
+    }
+    json_decref(answer);
+    return status == 404 || json_is_array(*out_users);
+}
+
+static bool add(const struct cluster_client *client,
+                const json_t *user,
+                struct restored_users *restored)
+{
+    char unused[24];
+    const char *name = cluster_field(user, "name", unused);
+    json_t *answer = NULL;
+    json_t *body = json_deep_copy(user);
+    bool was_in_doubt = false;
+    const int status =
+        cluster_ask_until_served(client, "POST", RECORDS_PATH, body, &answer, &was_in_doubt);
+    json_decref(body);
+    if (status != 200) {
+        (void)cluster_complain_of(client, status, answer);
+        cluster_complain(client,
+                         "user %s is not restored, nor are those after it, and the cluster may be "
+                         "open to all; --users-only repeats this step",
+                         name);
+    } else if (cluster_truth(answer, "added")) {
+        restored->added_count++;
+    } else {
+        restored->kept_count++;
+        cluster_complain(client, "user %s exists here, and keeps its passwords and rules", name);
+    }
+    json_decref(answer);
+    return status == 200;
+}
+
+bool backup_users_restore(const struct cluster_client *client,
+                          const json_t *users,
+                          struct restored_users *out_restored)
+{
+    const json_t *last = NULL; /* It may be who we are, and be off. */
+    *out_restored = (struct restored_users){0};
+    for (size_t i = 0; i < json_array_size(users); i++) {
+        const json_t *user = json_array_get(users, i);
+        if (is_default(user)) {
+            last = user;
+        } else if (!add(client, user, out_restored)) {
+            return false;
+        }
+    }
+    return last == NULL || add(client, last, out_restored);
+}

@@ -1,0 +1,30 @@
+/* libcurl, loaded on first use, so that a node never maps it and its many dependencies. */
+#ifndef Q_CLI_CONNECT_CURL_LIBRARY_H
+#define Q_CLI_CONNECT_CURL_LIBRARY_H
+
+#include <curl/curl.h>
+
+#define CURL_LIBRARY         "libcurl.so.4"
+#define CURL_LIBRARY_MISSING "cannot load " CURL_LIBRARY ": install libcurl"
+
+/* clang-format off */
+#define CURL_FUNCTIONS(X) X(global_init) X(easy_init) X(easy_setopt) X(easy_perform) \
+    X(easy_getinfo) X(easy_reset) X(easy_cleanup) X(easy_strerror) X(slist_append) \
+    X(slist_free_all) X(getdate)
+/* clang-format on */
+
+struct curl_functions {
+#define X(name) __typeof__(curl_##name) *name; /* NOLINT(bugprone-macro-parentheses) */
+    CURL_FUNCTIONS(X)
+#undef X
+};
+
+/* Constant once curl_library_new_handle has succeeded. */
+extern struct curl_functions curl;
+
+/* The caller frees it with curl.easy_cleanup. NULL: the library cannot be loaded. */
+CURL *curl_library_new_handle(void);
+/* Requires TLS 1.2, and trusts only the CAs in `ca_file`; NULL = those of the system. */
+void curl_library_set_trust(CURL *handle, const char *ca_file);
+
+#endif

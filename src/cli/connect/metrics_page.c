@@ -1,0 +1,65 @@
+#include "cli/connect/metrics_page.h"
+
+#include <stdlib.h>
+
+/* Up to `end`, or to the end of `text` when it has none. */
+static struct bytes before(struct bytes text, char end)
+{
+    const uint8_t *at = text.size > 0 ? memchr(text.data, end, text.size) : NULL;
+    return bytes_of(text.data, at != NULL ? (size_t)(at - text.data) : text.size);
+}
+
+static struct bytes from(struct bytes text, size_t at)
+{
+    return at < text.size ? bytes_of(text.data + at, text.size - at) : bytes_of(text.data, 0);
+}
+
+static bool read_line(struct bytes line, struct metrics_line *out_line)
+{
+    const struct bytes names = before(line, ' ');
+    const struct bytes name = before(names, '{');
+    const struct bytes value = from(line, names.size + 1);
+    if (line.size == 0 || line.data[0] == '#' || name.size == 0 || value.size == 0) {
+        return false;
+    }
+    *out_line = (struct metrics_line){.name = name,
+                                      .labels = before(from(names, name.size + 1), '}'),
+                                      .value = strtod((const char *)value.data, NULL)};
+    return true;
+}
+
+bool metrics_next(struct bytes *page, struct metrics_line *out_line)
+{
+    while (page->size > 0) {
+        const struct bytes line = before(*page, '\n');
+        *page = from(*page, line.size + 1);
+        if (read_line(line, out_line)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+struct bytes metrics_label(const struct metrics_line *line, const char *name)
+{
+    const struct bytes wanted = bytes_of_text(name);
+    struct bytes rest = line->labels;
+    while (rest.size > 0) {
+        const struct bytes key = before(rest, '=');
+        const struct bytes value = before(from(rest, key.size + 2), '"');
+        if (bytes_equal(key, wanted)) {
+            return value;
+        }
+        rest = from(rest, key.size + value.size + 4); /* =" and ", */
+    }
+    return bytes_of(NULL, 0);
+}
+
+double metrics_label_number(const struct metrics_line *line, const char *name)
+{
+    const struct bytes value = metrics_label(line, name);
+    char *end = NULL;
+    /* A quote ends it. */
+    const double number = value.size > 0 ? strtod((const char *)value.data, &end) : 0;
+    return end == (const char *)value.data + value.size && value.size > 0 ? number : -1;
+}

@@ -1,0 +1,96 @@
+#include "cli/connect/resp_batch.h"
+
+#include "base/check.h"
+#include "base/os/heap.h"
+
+#include <string.h>
+
+void resp_batch_deinit(struct resp_batch *batch)
+{
+    buf_deinit(&batch->bytes);
+    heap_free(batch->ends);
+    *batch = (struct resp_batch){0};
+}
+
+static void end_command(struct resp_batch *batch)
+{
+    if (batch->count == batch->room) {
+        batch->room = batch->room == 0 ? 16 : batch->room * 2;
+        batch->ends = heap_realloc(batch->ends, batch->room * sizeof *batch->ends);
+    }
+    batch->ends[batch->count++] = buf_size(&batch->bytes);
+}
+
+void resp_word(struct buf *out, struct bytes word)
+{
+    uint8_t *head = buf_reserve(out, 23);
+    const size_t digits = bytes_from_int64((int64_t)word.size, head + 1);
+    head[0] = '$';
+    head[digits + 1] = '\r';
+    head[digits + 2] = '\n';
+    buf_added(out, digits + 3);
+    buf_append(out, word);
+    buf_append_text(out, "\r\n");
+}
+
+void resp_command(struct buf *out, const struct bytes *words, size_t count)
+{
+    buf_append_format(out, "*%zu\r\n", count);
+    for (size_t i = 0; i < count; i++) {
+        resp_word(out, words[i]);
+    }
+}
+
+bool resp_is_like_option(struct bytes word)
+{
+    return bytes_equal_word(word, "LEVEL") || bytes_equal_word(word, "REQID") ||
+           bytes_equal_word(word, "AFTER") || bytes_equal_word(word, "MAXSTALE") ||
+           bytes_equal_word(word, "WITHMETA");
+}
+
+struct bytes resp_word_of(struct bytes command, size_t place)
+{
+    size_t at = 0;
+    int64_t size = -2; /* The first line has the count of words, and nothing follows it. */
+    for (size_t i = 0; i < place + 2; i++) {
+        at += (size_t)(size + 2);
+        const uint8_t *line = command.data + at;
+        const uint8_t *end = memchr(line, '\r', command.size - at);
+        Q_CHECK(end != NULL && bytes_to_int64(bytes_of(line + 1, (size_t)(end - line) - 1), &size));
+        at += (size_t)(end - line) + 2;
+        size = i == 0 ? -2 : size;
+    }
+    return bytes_of(command.data + at, (size_t)size);
+}
+
+void resp_batch_add(struct resp_batch *batch, const struct bytes *words, size_t count)
+{
+    resp_command(&batch->bytes, words, count);
+    end_command(batch);
+}
+
+void resp_batch_add_pieces(struct resp_batch *batch, const struct resp_pieces *pieces)
+{
+    buf_append_format(&batch->bytes, "*%zu\r\n",
+                      pieces->first_count + pieces->middle_count + pieces->last_count);
+    for (size_t i = 0; i < pieces->first_count; i++) {
+        resp_word(&batch->bytes, pieces->first[i]);
+    }
+    buf_append(&batch->bytes, pieces->middle);
+    for (size_t i = 0; i < pieces->last_count; i++) {
+        resp_word(&batch->bytes, pieces->last[i]);
+    }
+    end_command(batch);
+}
+
+void resp_batch_add_written(struct resp_batch *batch, struct bytes command)
+{
+    buf_append(&batch->bytes, command);
+    end_command(batch);
+}
+
+struct bytes resp_batch_at(const struct resp_batch *batch, size_t place)
+{
+    const size_t start = place == 0 ? 0 : batch->ends[place - 1];
+    return bytes_of(buf_bytes(&batch->bytes).data + start, batch->ends[place] - start);
+}

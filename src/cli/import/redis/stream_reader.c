@@ -1,0 +1,368 @@
+#include "cli/import/redis/stream_reader.h"
+
+#include "base/cursor.h"
+#include "base/err.h"
+#include "base/hash.h"
+#include "base/os/clock.h"
+#include "cli/connect/resp_batch.h"
+
+#include <stdio.h>
+
+/* The first byte of a pair's name, and for PAIR_GROUPS the second. */
+#define PAIR_ENTRY    0
+#define PAIR_GROUPS   1
+#define PAIR_PENDING  2
+#define KIND_GROUP    0
+#define KIND_CONSUMER 1
+
+#define TIME_SIZE        8
+#define ID_SIZE          16
+#define ID_TEXT_SIZE     48
+#define PAGE_BYTES       ((size_t)256 * 1024)
+#define PAGE_COUNT_FIRST 16
+#define PAGE_COUNT_MAX   1000
+
+struct entry_id {
+    uint64_t ms;
+    uint64_t sequence;
+};
+
+struct walk {
+    const struct stream_reader *reader;
+    struct bytes key;
+    struct bytes group;                   /* That is being read. */
+    const struct resp_connection *answer; /* To the last command. */
+    struct entry_id last_id;              /* Of the stream; later entries are left out. */
+    bool is_whole;                        /* The answer is of XINFO STREAM FULL. */
+    struct buf groups;                    /* Their names, each behind its size. */
+    struct buf name;
+    struct buf value;
+};
+
+/* Makes the pair of the array at items[at]. False: it is malformed. */
+typedef bool (*pair_fn)(struct walk *walk, size_t at);
+
+/* ---- answers ---- */
+
+static const struct resp_reply_item *item_at(const struct walk *walk, size_t at)
+{
+    static const struct resp_reply_item none = {.type = RESP_TYPE_NIL};
+    return at < walk->answer->item_count ? &walk->answer->items[at] : &none;
+}
+
+static size_t child_count(const struct walk *walk, size_t at)
+{
+    const struct resp_reply_item *item = item_at(walk, at);
+    return item->type == RESP_TYPE_ARRAY ? (size_t)item->number : 0;
+}
+
+/* The place behind an item and all that it holds. */
+static size_t skip(const struct walk *walk, size_t at)
+{
+    for (size_t left = 1; left > 0; left--) {
+        left += child_count(walk, at++);
+    }
+    return at;
+}
+
+/* The place of a value in the flattened map at items[at]; SIZE_MAX if it has no such field. */
+static size_t field_at(const struct walk *walk, size_t at, const char *name)
+{
+    size_t next = at + 1;
+    for (size_t i = 0; i < child_count(walk, at) / 2; i++) {
+        if (bytes_equal(item_at(walk, next)->bytes, bytes_of_text(name))) {
+            return next + 1;
+        }
+        next = skip(walk, next + 1);
+    }
+    return SIZE_MAX;
+}
+
+/* That value, or nil. */
+static const struct resp_reply_item *field(const struct walk *walk, size_t at, const char *name)
+{
+    return item_at(walk, field_at(walk, at, name));
+}
+
+static int64_t number_or(const struct resp_reply_item *item, int64_t otherwise)
+{
+    return item->type == RESP_TYPE_INTEGER ? item->number : otherwise;
+}
+
+static struct entry_id id_of(const struct resp_reply_item *item)
+{
+    uint64_t parts[2] = {0};
+    size_t part = 0;
+    for (size_t i = 0; i < item->bytes.size; i++) {
+        const uint8_t c = item->bytes.data[i];
+        if (c == '-') {
+            part = 1;
+        } else {
+            parts[part] = parts[part] * 10 + (uint8_t)(c - '0');
+        }
+    }
+    return (struct entry_id){parts[0], parts[1]};
+}
+
+static struct bytes print_id(struct entry_id id, char text[ID_TEXT_SIZE])
+{
+    (void)snprintf(text, ID_TEXT_SIZE, "%llu-%llu", (unsigned long long)id.ms,
+                   (unsigned long long)id.sequence);
+    return bytes_of_text(text);
+}
+
+static bool is_before(struct entry_id a, struct entry_id b)
+{
+    return a.ms != b.ms ? a.ms < b.ms : a.sequence < b.sequence;
+}
+
+/* ---- pairs ---- */
+
+static void append_id(struct buf *out, struct entry_id id)
+{
+    buf_append_uint(out, __builtin_bswap64(id.ms), 8);
+    buf_append_uint(out, __builtin_bswap64(id.sequence), 8);
+}
+
+static void append_sized(struct buf *out, struct bytes bytes, size_t width)
+{
+    buf_append_uint(out, bytes.size, width);
+    buf_append(out, bytes);
+}
+
+/* XINFO STREAM FULL tells times, and the other commands tell ages. */
+static void append_time(struct walk *walk, const struct resp_reply_item *item)
+{
+    const int64_t told_ms = item->number > 0 ? item->number : 0;
+    const int64_t time_ms = walk->is_whole ? told_ms : (int64_t)clock_wall_ms() - told_ms;
+    buf_append_uint(&walk->value, time_ms > 0 ? (uint64_t)time_ms : 0, TIME_SIZE);
+}
+
+/* Servers before Redis 7 count neither added nor read entries. */
+static bool make_state(struct walk *walk, size_t at)
+{
+    const int64_t length = number_or(field(walk, at, "length"), -1);
+    walk->last_id = id_of(field(walk, at, "last-generated-id"));
+    append_id(&walk->value, walk->last_id);
+    buf_append_uint(&walk->value, (uint64_t)number_or(field(walk, at, "entries-added"), length), 8);
+    append_id(&walk->value, id_of(field(walk, at, "max-deleted-entry-id")));
+    return length >= 0;
+}
+
+/* [id, [field, value ...]] */
+static bool make_entry(struct walk *walk, size_t at)
+{
+    buf_append_uint(&walk->name, PAIR_ENTRY, 1);
+    append_id(&walk->name, id_of(item_at(walk, at + 1)));
+    for (size_t i = 0; i < child_count(walk, at + 2); i++) {
+        append_sized(&walk->value, item_at(walk, at + 3 + i)->bytes, 4);
+    }
+    return child_count(walk, at) == 2;
+}
+
+static bool make_group(struct walk *walk, size_t at)
+{
+    const struct resp_reply_item *name = field(walk, at, "name");
+    append_sized(&walk->groups, name->bytes, 4);
+    buf_append_uint(&walk->name, PAIR_GROUPS, 1);
+    buf_append_uint(&walk->name, KIND_GROUP, 1);
+    buf_append(&walk->name, name->bytes);
+    append_id(&walk->value, id_of(field(walk, at, "last-delivered-id")));
+    buf_append_uint(&walk->value, (uint64_t)number_or(field(walk, at, "entries-read"), -1), 8);
+    return name->type == RESP_TYPE_BULK;
+}
+
+static bool make_consumer(struct walk *walk, size_t at)
+{
+    const struct resp_reply_item *name = field(walk, at, "name");
+    buf_append_uint(&walk->name, PAIR_GROUPS, 1);
+    buf_append_uint(&walk->name, KIND_CONSUMER, 1);
+    append_sized(&walk->name, walk->group, 2);
+    buf_append(&walk->name, name->bytes);
+    append_time(walk, field(walk, at, walk->is_whole ? "seen-time" : "idle"));
+    return name->type == RESP_TYPE_BULK;
+}
+
+/* [id, consumer, age or time, deliveries] */
+static bool make_pending(struct walk *walk, size_t at)
+{
+    buf_append_uint(&walk->name, PAIR_PENDING, 1);
+    append_sized(&walk->name, walk->group, 2);
+    append_id(&walk->name, id_of(item_at(walk, at + 1)));
+    append_time(walk, item_at(walk, at + 3));
+    buf_append_uint(&walk->value, (uint64_t)item_at(walk, at + 4)->number, 8);
+    buf_append(&walk->value, item_at(walk, at + 2)->bytes);
+    return child_count(walk, at) == 4;
+}
+
+static int give(struct walk *walk, pair_fn make, size_t at)
+{
+    buf_clear(&walk->name);
+    buf_clear(&walk->value);
+    return make(walk, at) ? walk->reader->take(walk->reader->context, buf_bytes(&walk->name),
+                                               buf_bytes(&walk->value))
+                          : Q_EPROTO;
+}
+
+static void end_walk(struct walk *walk)
+{
+    buf_deinit(&walk->groups);
+    buf_deinit(&walk->name);
+    buf_deinit(&walk->value);
+}
+
+/* ---- a small stream, with one command ---- */
+
+/* Gives a pair for each element of the array at items[list]. */
+static int give_each(struct walk *walk, pair_fn make, size_t list)
+{
+    int result = Q_OK;
+    size_t at = list + 1;
+    for (size_t left = child_count(walk, list); left > 0 && result == Q_OK; left--) {
+        result = give(walk, make, at);
+        at = skip(walk, at);
+    }
+    return result;
+}
+
+void import_stream_ask_whole(struct buf *commands, struct bytes key, size_t count)
+{
+    uint8_t text[20];
+    const struct bytes words[] = {bytes_of_text("XINFO"),
+                                  bytes_of_text("STREAM"),
+                                  key,
+                                  bytes_of_text("FULL"),
+                                  bytes_of_text("COUNT"),
+                                  bytes_of(text, bytes_from_int64((int64_t)count, text))};
+    resp_command(commands, words, 6);
+}
+
+int import_stream_read_whole(const struct stream_reader *reader,
+                             const struct resp_connection *answer)
+{
+    struct walk walk = {.reader = reader, .answer = answer, .is_whole = true};
+    const size_t groups = field_at(&walk, 0, "groups");
+    int result = give(&walk, make_state, 0);
+    result = result == Q_OK ? give_each(&walk, make_entry, field_at(&walk, 0, "entries")) : result;
+    result = result == Q_OK ? give_each(&walk, make_group, groups) : result;
+    size_t at = groups + 1;
+    for (size_t left = child_count(&walk, groups); left > 0 && result == Q_OK; left--) {
+        walk.group = field(&walk, at, "name")->bytes;
+        result = give_each(&walk, make_pending, field_at(&walk, at, "pending"));
+        if (result == Q_OK) {
+            result = give_each(&walk, make_consumer, field_at(&walk, at, "consumers"));
+        }
+        at = skip(&walk, at);
+    }
+    end_walk(&walk);
+    return result;
+}
+
+/* ---- any stream, page by page ---- */
+
+/* Gives a pair for each element of the answer. *out_last: the place of the last one; 0 = none. */
+static int read_list(
+    struct walk *walk, const struct bytes *words, size_t count, pair_fn make, size_t *out_last)
+{
+    int result = walk->reader->ask(walk->reader->context, words, count, &walk->answer);
+    *out_last = 0;
+    for (size_t at = 1; result == Q_OK && walk->answer != NULL && at < walk->answer->item_count;
+         at = skip(walk, at)) {
+        result = give(walk, make, at);
+        *out_last = at;
+    }
+    return result;
+}
+
+/* The entries, or the pending entries of the group, page by page. */
+static int read_pages(struct walk *walk, pair_fn make)
+{
+    struct entry_id from = {0};
+    size_t page_count = PAGE_COUNT_FIRST;
+    for (;;) {
+        char from_text[ID_TEXT_SIZE];
+        char to_text[ID_TEXT_SIZE];
+        uint8_t count_text[20];
+        const struct bytes first = print_id(from, from_text);
+        const struct bytes count =
+            bytes_of(count_text, bytes_from_int64((int64_t)page_count, count_text));
+        const struct bytes entries[] = {
+            bytes_of_text("XRANGE"), walk->key, first, print_id(walk->last_id, to_text),
+            bytes_of_text("COUNT"),  count};
+        const struct bytes pending[] = {bytes_of_text("XPENDING"), walk->key, walk->group, first,
+                                        bytes_of_text("+"),        count};
+        size_t last = 0;
+        const int result = read_list(walk, make == make_entry ? entries : pending, 6, make, &last);
+        if (result != Q_OK || last == 0 || child_count(walk, 0) < page_count) {
+            return result;
+        }
+        const struct entry_id id = id_of(item_at(walk, last + 1));
+        const struct entry_id next = {id.ms + (id.sequence == UINT64_MAX ? 1 : 0), id.sequence + 1};
+        if (is_before(id, from) || is_before(next, id)) {
+            return is_before(id, from) ? Q_EPROTO
+                                       : Q_OK; /* Else it was the greatest possible id. */
+        }
+        from = next;
+        page_count = PAGE_BYTES * page_count / (walk->answer->reply_size + 1) + 1;
+        page_count = page_count < PAGE_COUNT_MAX ? page_count : PAGE_COUNT_MAX;
+    }
+}
+
+static int read_groups(struct walk *walk)
+{
+    const struct bytes groups[] = {bytes_of_text("XINFO"), bytes_of_text("GROUPS"), walk->key};
+    size_t last = 0;
+    int result = read_list(walk, groups, 3, make_group, &last);
+    struct reader names = reader_of(buf_bytes(&walk->groups));
+    while (result == Q_OK && reader_left(&names) > 0) {
+        walk->group = read_sized(&names);
+        const struct bytes consumers[] = {bytes_of_text("XINFO"), bytes_of_text("CONSUMERS"),
+                                          walk->key, walk->group};
+        /* In this order, the owner of each pending entry is among the consumers. */
+        result = read_pages(walk, make_pending);
+        result = result == Q_OK ? read_list(walk, consumers, 4, make_consumer, &last) : result;
+    }
+    return result;
+}
+
+int import_stream_read(const struct stream_reader *reader, struct bytes key)
+{
+    struct walk walk = {.reader = reader, .key = key};
+    const struct bytes words[] = {bytes_of_text("XINFO"), bytes_of_text("STREAM"), key};
+    int result = reader->ask(reader->context, words, 3, &walk.answer);
+    if (result == Q_OK && walk.answer != NULL) {
+        result = give(&walk, make_state, 0);
+        result = result == Q_OK ? read_pages(&walk, make_entry) : result;
+        result = result == Q_OK ? read_groups(&walk) : result;
+    }
+    end_walk(&walk);
+    return result;
+}
+
+uint64_t import_stream_digest(struct bytes name, struct bytes value, bool is_rough)
+{
+    const bool is_of_group = name.size > 1 && name.data[0] == PAIR_GROUPS;
+    if (is_rough && is_of_group && name.data[1] == KIND_CONSUMER) {
+        return 0;
+    }
+    if (is_rough && (is_of_group || name.size == 0) && value.size > ID_SIZE) {
+        value.size = ID_SIZE; /* The last id of the group or the stream, without its counters. */
+    }
+    if (is_rough && name.size > 1 && name.data[0] == PAIR_PENDING && value.size >= TIME_SIZE + 8) {
+        value = bytes_of(value.data + 8, value.size - 8); /* The count is skipped as the time is. */
+    }
+    const bool has_time = name.size > 1 && value.size >= TIME_SIZE &&
+                          (name.data[0] == PAIR_PENDING ||
+                           (name.data[0] == PAIR_GROUPS && name.data[1] == KIND_CONSUMER));
+    return hash_bytes_seeded(has_time ? bytes_of(value.data + TIME_SIZE, value.size - TIME_SIZE)
+                                      : value,
+                             hash_bytes(name));
+}
+
+bool import_stream_is_gone(const struct resp_connection *connection)
+{
+    return resp_connection_failed(connection, "WRONGTYPE") ||
+           resp_connection_failed(connection, "NOGROUP") ||
+           (connection->items[0].type == RESP_TYPE_ERROR &&
+            bytes_equal(connection->items[0].bytes, bytes_of_text("ERR no such key")));
+}

@@ -1,0 +1,102 @@
+#include "cli/import/redis/traits.h"
+
+#include "base/err.h"
+#include "cli/connect/resp_batch.h"
+#include "cli/follow/masters.h"
+
+#include <stdio.h>
+
+bool redis_is_among(struct bytes name, const char *list)
+{
+    for (struct bytes rest = bytes_of_text(list); rest.size > 0;) {
+        if (bytes_equal(resp_info_take(&rest, ' '), name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+int64_t redis_info_number(struct bytes info, const char *name)
+{
+    int64_t number = 0;
+    return bytes_to_int64(resp_info_field(info, name), &number) ? number : 0;
+}
+
+int64_t redis_release(struct bytes info, const char *field)
+{
+    struct bytes rest = resp_info_field(info, field);
+    int64_t release = 0;
+    for (int i = 0; i < 3; i++) {
+        int64_t part = 0;
+        const bool is_number =
+            rest.size > 0 && bytes_to_int64(resp_info_take(&rest, '.'), &part) && part > 0;
+        release *= 100;
+        if (is_number) {
+            release += part < 99 ? part : 99;
+        }
+    }
+    return release;
+}
+
+bool redis_scripts_ignore_min_replicas(struct bytes info)
+{
+    const int64_t release = redis_release(info, "redis_version");
+    return release < 60017 || (release >= 60100 && release < 60207);
+}
+
+bool redis_has_run(struct bytes commandstats, const char *command)
+{
+    char name[48];
+    (void)snprintf(name, sizeof name, "cmdstat_%s", command);
+    return redis_statistic(resp_info_field(commandstats, name), "calls") > 0;
+}
+
+bool redis_has_run_scripts(struct bytes commandstats)
+{
+    return redis_has_run(commandstats, "eval") || redis_has_run(commandstats, "evalsha");
+}
+
+struct redis_counts redis_counts_of(struct bytes info, int64_t database)
+{
+    /* A hash disappears with its last field. Redis and Valkey count those under two names. */
+    static const char *const EXPIRING[] = {"expires", "subexpiry", "keys_with_volatile_items"};
+    char name[24];
+    (void)snprintf(name, sizeof name, "db%lld", (long long)database);
+    const struct bytes statistics = resp_info_field(info, name);
+    const int64_t keys = redis_statistic(statistics, "keys");
+    int64_t lasting = keys;
+    for (size_t i = 0; i < sizeof EXPIRING / sizeof EXPIRING[0] && lasting > 0; i++) {
+        const int64_t count = redis_statistic(statistics, EXPIRING[i]);
+        lasting -= count > 0 ? count : 0;
+    }
+    return (struct redis_counts){keys > 0 ? keys : 0, lasting > 0 ? lasting : 0};
+}
+
+int redis_find_sentinels(struct redis *redis, enum redis_sentinels *out_sentinels)
+{
+    const struct bytes name = bytes_of_text("INFO");
+    const struct bytes words[] = {bytes_of_text("PUBSUB"), bytes_of_text("NUMSUB"),
+                                  bytes_of_text("__sentinel__:hello")};
+    int result = redis_ask(redis, &name, 1, "INFO");
+    if (result != Q_OK) {
+        return result;
+    }
+    struct bytes info = redis_reply(redis)->bytes;
+    *out_sentinels = REDIS_SENTINELS_NONE;
+    if (redis_info_number(info, "cluster_enabled") == 1 ||
+        bytes_equal(resp_info_field(info, "pubsub_channels"), bytes_of_text("0"))) {
+        return Q_OK;
+    }
+    char address[IMPORT_NAME_SIZE];
+    while (masters_next_replica(&info, address)) {
+        *out_sentinels = address[0] != '\0' ? REDIS_SENTINELS_POSSIBLE : *out_sentinels;
+    }
+    resp_command(&redis->commands, words, 3);
+    result = redis_send(redis);
+    result = result == Q_OK ? redis_next(redis) : result;
+    if (result == Q_OK && redis->connection->item_count == 3) {
+        *out_sentinels =
+            redis->connection->items[2].number > 0 ? REDIS_SENTINELS_FOUND : REDIS_SENTINELS_NONE;
+    }
+    return result;
+}

@@ -1,0 +1,45 @@
+/* Properties of a Redis server that decide how a move from it can go. */
+#ifndef Q_CLI_IMPORT_REDIS_TRAITS_H
+#define Q_CLI_IMPORT_REDIS_TRAITS_H
+
+#include "cli/import/redis/connection.h"
+
+#define REDIS_OLD_SCRIPTS_ADVICE                                                                   \
+    "this release lets scripts write despite min-replicas-to-write. Before the cut-over, stop "    \
+    "the "                                                                                         \
+    "clients that run scripts and send CONFIG RESETSTAT, or upgrade to 6.0.17 or 6.2.7"
+
+#define REDIS_REPLICATION_COMMANDS "psync sync replconf restore-asking"
+#define REDIS_ADMIN_COMMANDS                                                                       \
+    "acl cluster commandlog config debug failover latency memory migrate module pfdebug "          \
+    "pfselftest shutdown slowlog"
+
+/* Whether a space-separated list has the name. */
+bool redis_is_among(struct bytes name, const char *list);
+/* 0 if INFO lacks the field. */
+int64_t redis_info_number(struct bytes info, const char *name);
+/* A version field of INFO as a number: 60216 for 6.2.16, and 0 if it is absent. */
+int64_t redis_release(struct bytes info, const char *field);
+bool redis_scripts_ignore_min_replicas(struct bytes info);
+/* These two read INFO commandstats. */
+bool redis_has_run(struct bytes commandstats, const char *command);
+bool redis_has_run_scripts(struct bytes commandstats);
+
+struct redis_counts {
+    int64_t keys;
+    int64_t lasting; /* At least so many of them cannot expire. */
+};
+
+/* A database's line of INFO keyspace; zeros if there is none. */
+struct redis_counts redis_counts_of(struct bytes info, int64_t database);
+
+enum redis_sentinels {
+    REDIS_SENTINELS_NONE,
+    REDIS_SENTINELS_POSSIBLE, /* It has subscribers and a replica, and refuses to tell more. */
+    REDIS_SENTINELS_FOUND
+};
+
+/* Results as of redis_ask; it needs INFO. */
+int redis_find_sentinels(struct redis *redis, enum redis_sentinels *out_sentinels);
+
+#endif

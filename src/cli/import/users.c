@@ -1,0 +1,457 @@
+#include "cli/import/users.h"
+
+#include "base/err.h"
+#include "cli/admin/user.h"
+#include "cli/connect/credentials.h"
+#include "cli/import/redis/connection.h"
+#include "cli/text/plural.h"
+#include "cli/text/terminal.h"
+#include "cli/text/text_file.h"
+
+#define USERS_PATH       "/v1/cluster/users"
+#define CLUSTER_COMMANDS "clustercommands"
+#define FILE_SIZE_MAX    ((size_t)4 * 1024 * 1024)
+
+/* ---- reading ---- */
+
+/* Empty at the end of the line. */
+static struct bytes take_word(struct bytes *line)
+{
+    size_t start = 0;
+    while (start < line->size && (line->data[start] == ' ' || line->data[start] == '\t')) {
+        start++;
+    }
+    size_t end = start;
+    while (end < line->size && line->data[end] != ' ' && line->data[end] != '\t') {
+        end++;
+    }
+    const struct bytes word = bytes_of(line->data + start, end - start);
+    *line = bytes_of(line->data + end, line->size - end);
+    return word;
+}
+
+/* False: it is not UTF-8. */
+static bool add_rule(json_t *rules, const char *prefix, struct bytes rule)
+{
+    return json_array_append_new(
+               rules, json_sprintf("%s%.*s", prefix, (int)rule.size, (const char *)rule.data)) == 0;
+}
+
+static void add_text(json_t *rules, const char *rule)
+{
+    (void)json_array_append_new(rules, json_string(rule));
+}
+
+static bool is_rule_at(const json_t *rules, size_t index, const char *rule)
+{
+    return strcmp(json_string_value(json_array_get(rules, index)), rule) == 0;
+}
+
+/* Whether the user may run SELECT after this rule. `before`: whether it could until now. */
+static bool may_select_after(struct bytes rule, bool before)
+{
+    static const char *const NAMES[] = {"SELECT", "@ALL", "@CONNECTION", "@FAST"};
+    const bool is_signed = rule.data[0] == '+' || rule.data[0] == '-';
+    for (size_t i = 0; is_signed && i < sizeof NAMES / sizeof NAMES[0]; i++) {
+        if (bytes_equal_word(bytes_of(rule.data + 1, rule.size - 1), NAMES[i])) {
+            return rule.data[0] == '+';
+        }
+    }
+    const bool clears = bytes_equal_word(rule, "NOCOMMANDS") || bytes_equal_word(rule, "RESET");
+    return bytes_equal_word(rule, "ALLCOMMANDS") || (before && !clears);
+}
+
+/* The user's own rules, or those of one selector. */
+struct rule_set {
+    json_t *databases; /* Owned: the translated rules for databases; empty = all. */
+    bool may_select;
+};
+
+/* False: the rule is not UTF-8. */
+static bool take_rule(struct rule_set *set, json_t *rules, struct bytes rule)
+{
+    const bool lists_databases = rule.size > 3 && bytes_equal_word(bytes_of(rule.data, 3), "DB=");
+    const bool limits = lists_databases || bytes_equal_word(rule, "RESETDBS");
+    const bool resets = bytes_equal_word(rule, "RESET");
+    set->may_select = may_select_after(rule, set->may_select);
+    if (!limits && !resets && !bytes_equal_word(rule, "ALLDBS")) {
+        return add_rule(rules, "", rule);
+    }
+    (void)json_array_clear(set->databases);
+    if (resets) {
+        add_text(rules, "reset");
+        add_text(rules, "resetchannels");
+    } else if (limits) {
+        add_text(set->databases, "resetkeyspaces");
+    }
+    bool is_text = true;
+    for (struct bytes list = bytes_of(rule.data + 3, rule.size - 3);
+         lists_databases && list.size > 0;) {
+        is_text = add_rule(set->databases, "keyspace=", resp_info_take(&list, ',')) && is_text;
+    }
+    return is_text;
+}
+
+/* Valkey denies these commands to whoever lacks a database. */
+static void end_set(const struct rule_set *set, json_t *rules)
+{
+    if (json_array_size(set->databases) > 0) {
+        add_text(rules, "-flushall");
+        add_text(rules, "-swapdb");
+    }
+}
+
+/* Takes the selector that begins with `word` from the line. False: it is not UTF-8. */
+static bool take_selector(struct rule_set *set,
+                          json_t *rules,
+                          struct bytes word,
+                          struct bytes *line)
+{
+    bool is_text = true;
+    add_text(rules, "(");
+    for (size_t start = 1; word.size > 0; start = 0, word = take_word(line)) {
+        const bool is_last = word.data[word.size - 1] == ')';
+        const struct bytes rule = bytes_of(word.data + start, word.size - start - is_last);
+        is_text = (rule.size == 0 || take_rule(set, rules, rule)) && is_text;
+        if (is_last) {
+            end_set(set, rules);
+            add_text(rules, ")");
+            break;
+        }
+    }
+    return is_text;
+}
+
+/* Fills user.rules. Keyspace rules also apply to selectors: user.gains or user.loses is set if that
+ * changes a selector's databases. False: the line is not UTF-8. */
+static bool translate_rules(struct bytes line, json_t *user)
+{
+    json_t *rules = json_object_get(user, "rules");
+    json_t *of_selectors = json_array();
+    struct rule_set own = {.databases = json_array()};
+    bool may_select = false;
+    bool is_text = true;
+    for (struct bytes word = take_word(&line); word.size > 0; word = take_word(&line)) {
+        if (word.data[0] != '(') {
+            is_text = take_rule(&own, rules, word) && is_text;
+            continue;
+        }
+        struct rule_set selector = {.databases = json_array()};
+        is_text = take_selector(&selector, rules, word, &line) && is_text;
+        may_select = may_select || selector.may_select;
+        (void)json_array_append_new(of_selectors, selector.databases);
+    }
+    for (size_t i = 0; i < json_array_size(of_selectors); i++) {
+        const json_t *databases = json_array_get(of_selectors, i);
+        if (!json_equal(databases, own.databases)) {
+            (void)json_object_set_new(user, json_array_size(databases) > 0 ? "gains" : "loses",
+                                      json_true());
+        }
+    }
+    end_set(&own, rules);
+    if (!may_select && !own.may_select) {
+        /* In Redis it reaches at most database 0. HTTP names a keyspace without SELECT. */
+        bool has_zero = json_array_size(own.databases) == 0;
+        for (size_t i = 0; i < json_array_size(own.databases); i++) {
+            has_zero = has_zero || is_rule_at(own.databases, i, "keyspace=0");
+        }
+        (void)take_rule(&own, rules, bytes_of_text(has_zero ? "db=0" : "resetdbs"));
+    }
+    if (json_array_size(own.databases) > 0) {
+        (void)json_array_extend(rules, own.databases);
+        add_text(rules, CLUSTER_COMMANDS);
+    }
+    json_decref(own.databases);
+    json_decref(of_selectors);
+    return is_text;
+}
+
+/* Adds {"rules": [...]} to `users` under the user's name. NULL, or what is wrong with the line. */
+static const char *read_line(struct bytes line, json_t *users)
+{
+    const struct bytes first = take_word(&line);
+    const struct bytes name = take_word(&line);
+    if (first.size == 0 || first.data[0] == '#') {
+        return NULL;
+    }
+    if (!bytes_equal_word(first, "USER") || name.size == 0) {
+        return "it does not begin with `user` and a name";
+    }
+    if (json_object_getn(users, (const char *)name.data, name.size) != NULL) {
+        return "an earlier line has the same user";
+    }
+    /* A new user of Redis 7 has no channels, and one of Quorate has all. */
+    json_t *user = json_pack("{s[ss]}", "rules", "reset", "resetchannels");
+    const bool is_text = translate_rules(line, user) &&
+                         json_object_setn(users, (const char *)name.data, name.size, user) == 0;
+    json_decref(user);
+    return is_text ? NULL : "it is not UTF-8";
+}
+
+/* NULL after a message, which never quotes the text: it holds passwords. */
+static json_t *read_users(const struct cluster_client *client,
+                          const char *source,
+                          struct bytes text)
+{
+    json_t *users = json_object();
+    for (size_t number = 1; text.size > 0; number++) {
+        const char *problem = read_line(resp_info_take(&text, '\n'), users);
+        if (problem != NULL) {
+            cluster_complain(client, "%s, line %zu: %s; nothing was imported", source, number,
+                             problem);
+            json_decref(users);
+            return NULL;
+        }
+    }
+    if (json_object_size(users) == 0) {
+        cluster_complain(client, "%s has no users", source);
+        json_decref(users);
+        return NULL;
+    }
+    return users;
+}
+
+/* ---- writing ---- */
+
+struct importing {
+    const struct cluster_client *client;
+    const json_t *existing; /* As the cluster lists them. */
+    bool replaces;
+    json_t *result; /* Arrays of names: "imported", "kept" and "refused". */
+};
+
+static bool has_text(const json_t *user, const char *field, const char *text)
+{
+    char scratch[24];
+    return strcmp(cluster_field(user, field, scratch), text) == 0;
+}
+
+/* `default` counts only if somebody has restricted it. */
+static bool exists(const json_t *existing, const char *name)
+{
+    for (size_t i = 0; i < json_array_size(existing); i++) {
+        const json_t *user = json_array_get(existing, i);
+        if (has_text(user, "name", name)) {
+            return strcmp(name, "default") != 0 || !cluster_truth(user, "enabled") ||
+                   !cluster_truth(user, "nopass") || !has_text(user, "keys", "~*") ||
+                   !has_text(user, "commands", "+@all") || !has_text(user, "channels", "&*") ||
+                   json_is_array(json_object_get(user, "keyspaces"));
+        }
+    }
+    return false;
+}
+
+static bool names_channels(const json_t *rules)
+{
+    for (size_t i = 2; i < json_array_size(rules); i++) {
+        const char *rule = json_string_value(json_array_get(rules, i));
+        if (rule[0] == '&' || strcasestr(rule, "channels") != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* As cluster_ask. A cluster before version 4 gets the user without CLUSTER_COMMANDS. */
+static int send_rules(const struct cluster_client *client,
+                      const char *path,
+                      const char *name,
+                      json_t *body,
+                      json_t **out_answer)
+{
+    json_t *rules = json_object_get(body, "rules");
+    const size_t last = json_array_size(rules) - 1;
+    char unused[24];
+    if (cluster_truth(body, "gains")) {
+        *out_answer = json_pack(
+            "{ss}", "message",
+            "a selector has other databases than the user, and keyspace rules apply to both");
+        return 400;
+    }
+    if (json_object_del(body, "loses") == 0) {
+        cluster_complain(
+            client,
+            "warning: the selectors of user %s had all databases, and now have only the user's",
+            name);
+    }
+    int status = cluster_ask(client, "PATCH", path, json_incref(body), out_answer);
+    if (status != 409 || !is_rule_at(rules, last, CLUSTER_COMMANDS) ||
+        strstr(cluster_field(*out_answer, "detail", unused), CLUSTER_COMMANDS) == NULL) {
+        return status;
+    }
+    json_decref(*out_answer);
+    (void)json_array_remove(rules, last);
+    status = cluster_ask(client, "PATCH", path, json_incref(body), out_answer);
+    if (status == 200) {
+        cluster_complain(
+            client,
+            "warning: before cluster version 4, user %s cannot run @admin commands, FLUSHALL, "
+            "SWAPDB or changes of functions. Import it again after `quorate upgrade finalize`",
+            name);
+    }
+    return status;
+}
+
+static bool set_user(const struct cluster_client *client, const char *name, json_t *body)
+{
+    struct buf path = {0};
+    struct buf line = {0};
+    char printed[IMPORT_EXAMPLE_SIZE];
+    char unused[24];
+    buf_append_text(&path, USERS_PATH "/");
+    for (const char *c = name; *c != '\0'; c++) {
+        buf_append_format(&path, "%%%02X", (unsigned char)*c);
+    }
+    buf_append_uint(&path, 0, 1);
+    json_t *answer = NULL;
+    import_print_key(bytes_of_text(name), printed);
+    const int status =
+        send_rules(client, (const char *)buf_bytes(&path).data, printed, body, &answer);
+    if (status != 200) {
+        const bool has_detail = json_string_length(json_object_get(answer, "detail")) > 0;
+        buf_append_format(
+            &line, "quorate %s: user %s is not imported: %s%s\n", client->command, printed,
+            cluster_field(answer, status == 409 && has_detail ? "detail" : "message", unused),
+            credentials_hint(status));
+        terminal_write(client->errors, buf_bytes(&line), TERMINAL_MESSAGE);
+    } else if (!names_channels(json_object_get(body, "rules"))) {
+        cluster_complain(client, "note: user %s has no rule for channels, and so gets none",
+                         printed);
+    }
+    json_decref(answer);
+    buf_deinit(&path);
+    buf_deinit(&line);
+    return status == 200;
+}
+
+static void import_one(const struct importing *importing, const char *name, json_t *body)
+{
+    const char *outcome = "kept";
+    if (importing->replaces || !exists(importing->existing, name)) {
+        outcome = set_user(importing->client, name, body) ? "imported" : "refused";
+    } else {
+        cluster_complain(importing->client, "user %s exists here, and is kept; see --replace",
+                         name);
+    }
+    (void)json_array_append_new(json_object_get(importing->result, outcome), json_string(name));
+}
+
+/* Changing `default`, or the user that this command logs in as, may end its access. */
+static int turn_of(const char *name)
+{
+    struct bytes login[3];
+    if (credentials_command(login) && bytes_equal(login[1], bytes_of_text(name))) {
+        return 2;
+    }
+    return strcmp(name, "default") == 0 ? 1 : 0;
+}
+
+static enum cli_exit report(const struct cluster_client *client, const json_t *result)
+{
+    const size_t imported = json_array_size(json_object_get(result, "imported"));
+    const size_t kept = json_array_size(json_object_get(result, "kept"));
+    const size_t refused = json_array_size(json_object_get(result, "refused"));
+    if (client->output == CLI_JSON) {
+        cluster_print_json(result, client->out);
+    } else if (client->output == CLI_PLAIN) {
+        (void)fprintf(client->out, "imported\t%zu\nkept\t%zu\nrefused\t%zu\n", imported, kept,
+                      refused);
+    } else {
+        (void)fprintf(client->out, "imported %zu %s; %zu %s there already, %zu %s refused\n",
+                      imported, plural(imported, "user", "users"), kept,
+                      plural(kept, "was", "were"), refused, plural(refused, "was", "were"));
+    }
+    if (user_default_is_open(client)) {
+        cluster_complain(client, "warning: the cluster is open to all: the user default needs no "
+                                 "password");
+    }
+    return refused == 0 ? CLI_OK : CLI_ERROR;
+}
+
+static enum cli_exit import_text(const struct cluster_client *client,
+                                 const char *source,
+                                 struct bytes text,
+                                 bool replaces)
+{
+    json_t *users = read_users(client, source, text);
+    json_t *listing = users != NULL ? cluster_get(client, USERS_PATH, "users") : NULL;
+    const struct importing importing = {
+        .client = client,
+        .existing = json_object_get(listing, "users"),
+        .replaces = replaces,
+        .result = json_pack("{s[] s[] s[]}", "imported", "kept", "refused")};
+    for (int turn = 0; turn <= 2 && listing != NULL; turn++) {
+        for (void *at = json_object_iter(users); at != NULL;
+             at = json_object_iter_next(users, at)) {
+            if (turn_of(json_object_iter_key(at)) == turn) {
+                import_one(&importing, json_object_iter_key(at), json_object_iter_value(at));
+            }
+        }
+    }
+    const enum cli_exit code = listing != NULL ? report(client, importing.result) : CLI_ERROR;
+    json_decref(importing.result);
+    json_decref(listing);
+    json_decref(users);
+    return code;
+}
+
+/* ---- sources ---- */
+
+enum cli_exit import_users_of_file(const struct cluster_client *client,
+                                   const char *path,
+                                   bool replaces)
+{
+    struct buf text = {0};
+    char error[600];
+    enum cli_exit code = CLI_ERROR;
+    if (text_file_read(path, FILE_SIZE_MAX, &text, error, sizeof error)) {
+        code = import_text(client, path, buf_bytes(&text), replaces);
+    } else {
+        cluster_complain(client, "%s%s", error,
+                         strchr(path, ':') != NULL ? "; a server is named as redis://HOST:PORT"
+                                                   : "");
+    }
+    buf_deinit(&text);
+    return code;
+}
+
+/* False with source.error. */
+static bool list_users(struct redis *redis, struct buf *out)
+{
+    const struct bytes words[] = {bytes_of_text("ACL"), bytes_of_text("LIST")};
+    char cluster_id[CLUSTER_ID_TEXT_SIZE];
+    if (redis_try(redis, "INFO", "") == Q_OK &&
+        resp_info_cluster_id(redis_reply(redis)->bytes, cluster_id)) {
+        (void)snprintf(redis->source.error, IMPORT_ERROR_SIZE,
+                       "%.300s is a node of Quorate, whose hashes are salted; use a backup and "
+                       "`quorate restore --users-only`",
+                       redis->address);
+        return false;
+    }
+    if (redis_ask(redis, words, 2, "ACL LIST") != Q_OK) {
+        return false;
+    }
+    for (size_t i = 1; i < redis->connection->item_count; i++) {
+        buf_append(out, redis->connection->items[i].bytes);
+        buf_append_text(out, "\n");
+    }
+    return true;
+}
+
+enum cli_exit import_users_of_server(const struct cluster_client *client,
+                                     const struct import_redis_options *server,
+                                     bool replaces)
+{
+    char error[IMPORT_ERROR_SIZE];
+    struct buf text = {0};
+    enum cli_exit code = CLI_ERROR;
+    struct redis *redis = redis_connect(server, error);
+    if (redis != NULL && list_users(redis, &text)) {
+        code = import_text(client, server->address, buf_bytes(&text), replaces);
+    } else {
+        cluster_complain(client, "%s", redis != NULL ? redis->source.error : error);
+    }
+    redis_free(redis);
+    buf_deinit(&text);
+    return code;
+}

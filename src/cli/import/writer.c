@@ -1,0 +1,111 @@
+#include "cli/import/writer.h"
+
+#include "base/err.h"
+#include "base/os/clock.h"
+
+#include <stdio.h>
+#include <unistd.h>
+
+static void note_refusal(struct import_writer *writer, struct bytes key, const char *reason)
+{
+    /* A large key is written by several commands in a row, and counts once. */
+    if (writer->refused > 0 && bytes_equal(key, buf_bytes(&writer->last_refused))) {
+        return;
+    }
+    buf_clear(&writer->last_refused);
+    buf_append(&writer->last_refused, key);
+    if (writer->refused++ == 0) {
+        import_print_key(key, writer->refused_key);
+        (void)snprintf(writer->refusal, sizeof writer->refusal, "%s", reason);
+    }
+}
+
+/* A session_refusal_fn. */
+static bool take_refusal(void *context, struct bytes command, const char *reply)
+{
+    struct import_writer *writer = context;
+    struct bytes name;
+    struct bytes key;
+    restore_writer_parse(command, &name, &key);
+    note_refusal(writer, key, reply);
+    if (!bytes_equal(name, bytes_of_text("SET")) && !bytes_equal(name, bytes_of_text("DEL"))) {
+        restore_writer_give_up(&writer->writer, key);
+    }
+    return writer->refused < IMPORT_REFUSED_MAX;
+}
+
+void import_writer_init(struct import_writer *writer, struct cluster_session *reader)
+{
+    *writer = (struct import_writer){.reader = reader};
+    /* SCAN names a key twice at times: a collection begins anew each time. */
+    writer->writer = (struct restore_writer){.session = reader,
+                                             .refused = take_refusal,
+                                             .refused_context = writer,
+                                             .is_repeated = true,
+                                             .replaces_sets = true,
+                                             .id = clock_monotonic_us() ^ (uint64_t)getpid() << 44};
+}
+
+void import_writer_deinit(struct import_writer *writer)
+{
+    restore_writer_deinit(&writer->writer);
+    buf_deinit(&writer->last_refused);
+}
+
+/* A session_reply_fn: EXISTS. */
+static bool take_existence(void *context, size_t place, const struct resp_connection *connection)
+{
+    struct import_writer *writer = context;
+    const struct resp_reply_item *answer = &connection->items[0];
+    /* A key that is too long is not there; that it cannot be is said when it is written. */
+    const bool is_too_long = resp_connection_failed(connection, "TOOBIG");
+    writer->choices[place].is_wanted =
+        is_too_long || (answer->type == RESP_TYPE_INTEGER && answer->number == 0);
+    return is_too_long || answer->type == RESP_TYPE_INTEGER;
+}
+
+int import_writer_choose(void *context, struct import_key *keys, size_t count)
+{
+    struct import_writer *writer = context;
+    struct buf commands = {0};
+    writer->writer.now_ms = clock_wall_ms(); /* What is over by now need not come. */
+    if (!writer->skips) {
+        return Q_OK;
+    }
+    for (size_t i = 0; i < count; i++) {
+        const struct bytes words[] = {bytes_of_text("EXISTS"), keys[i].key};
+        resp_command(&commands, words, 2);
+    }
+    writer->choices = keys;
+    const int result =
+        cluster_session_ask(writer->reader, buf_bytes(&commands), count, take_existence, writer);
+    buf_deinit(&commands);
+    for (size_t i = 0; i < count && result == Q_OK; i++) {
+        writer->kept += keys[i].is_wanted ? 0 : 1;
+    }
+    return result;
+}
+
+int import_writer_take(void *context, const struct record *record)
+{
+    struct import_writer *writer = context;
+    struct restore_writer *restore = &writer->writer;
+    const char *limits = "a key may have 16 KiB, and a value 16 MiB";
+    if (record->value.size <= VALUE_SIZE_MAX && record->key.size <= KEY_SIZE_MAX) {
+        return restore_writer_take(restore, record);
+    }
+    if (record->kind != RECORD_ELEMENT) {
+        note_refusal(writer, record->key, limits);
+        restore->is_given_up = true; /* Its elements are dropped. */
+    } else if (!restore->is_given_up) {
+        note_refusal(writer, buf_bytes(&restore->key), limits);
+        restore_writer_give_up(restore, buf_bytes(&restore->key));
+    }
+    return Q_OK;
+}
+
+int import_writer_end_page(void *context)
+{
+    struct import_writer *writer = context;
+    return restore_writer_flush(&writer->writer);
+}

@@ -1,0 +1,118 @@
+#include "base/text/text.h"
+#include "cli/shell/shell.h"
+
+#include <ctype.h>
+#include <string.h>
+
+static int digit_of(uint8_t c)
+{
+    const char *digits = "0123456789abcdef";
+    const char *found = c != '\0' ? strchr(digits, tolower(c)) : NULL;
+    return found != NULL ? (int)(found - digits) : -1;
+}
+
+/* What stands behind a backslash in double quotes, at `at`; moves past it. */
+static uint8_t escaped(struct bytes line, size_t *at)
+{
+    static const char NAMES[] = "nrtba";
+    static const char MEANINGS[] = "\n\r\t\b\a";
+    const uint8_t c = line.data[(*at)++];
+    const char *name = c != '\0' ? strchr(NAMES, c) : NULL;
+    const int high = c == 'x' && *at + 1 < line.size ? digit_of(line.data[*at]) : -1;
+    const int low = high >= 0 ? digit_of(line.data[*at + 1]) : -1;
+    if (high >= 0 && low >= 0) {
+        *at += 2;
+        return (uint8_t)(high * 16 + low);
+    }
+    return name != NULL ? (uint8_t)MEANINGS[name - NAMES] : c;
+}
+
+/* A word from `at` on, into out->memory. */
+static enum shell_cut cut_word(struct bytes line, size_t *at, struct buf *out)
+{
+    uint8_t quote = '\0';
+    /* A quote inside a word is more often an apostrophe or an inch mark: it ends with its line. */
+    const bool may_span_lines = line.data[*at] == '"' || line.data[*at] == '\'';
+    while (*at < line.size) {
+        uint8_t c = line.data[(*at)++];
+        if (quote == '\0' && isspace(c)) {
+            return SHELL_WHOLE;
+        }
+        if (quote == '\0' && (c == '"' || c == '\'')) {
+            quote = c;
+            continue;
+        }
+        if (c == quote) {
+            return *at == line.size || isspace(line.data[*at]) ? SHELL_WHOLE : SHELL_WRONG;
+        }
+        const bool is_escape = c == '\\' && *at < line.size &&
+                               (quote == '"' || (quote == '\'' && line.data[*at] == '\''));
+        if (is_escape) {
+            c = quote == '"' ? escaped(line, at) : line.data[(*at)++];
+        }
+        buf_append_uint(out, c, 1);
+    }
+    if (quote == '\0') {
+        return SHELL_WHOLE;
+    }
+    return may_span_lines ? SHELL_OPEN : SHELL_STRAY;
+}
+
+enum shell_cut shell_cut(struct bytes line, struct shell_words *out)
+{
+    size_t starts[SHELL_WORDS_MAX + 1];
+    size_t at = 0;
+    buf_clear(&out->memory);
+    out->count = 0;
+    line = text_trim_start(line);
+    if (line.size > 0 && line.data[0] == '#') {
+        return SHELL_WHOLE;
+    }
+    for (;;) {
+        while (at < line.size && isspace(line.data[at])) {
+            at++;
+        }
+        if (at == line.size) {
+            break;
+        }
+        if (out->count == SHELL_WORDS_MAX) {
+            return SHELL_TOO_MANY;
+        }
+        starts[out->count++] = buf_size(&out->memory);
+        const enum shell_cut cut = cut_word(line, &at, &out->memory);
+        if (cut != SHELL_WHOLE) {
+            return cut;
+        }
+    }
+    /* The memory does not move any more. */
+    starts[out->count] = buf_size(&out->memory);
+    for (size_t i = 0; i < out->count; i++) {
+        out->words[i] =
+            bytes_of(buf_bytes(&out->memory).data + starts[i], starts[i + 1] - starts[i]);
+    }
+    return SHELL_WHOLE;
+}
+
+/* Takes what stands before the first `end`, and that; all when there is none. */
+static struct bytes take_until(struct bytes *text, uint8_t end)
+{
+    const uint8_t *found = text->size > 0 ? memchr(text->data, end, text->size) : NULL;
+    const struct bytes taken =
+        found != NULL ? bytes_of(text->data, (size_t)(found - text->data)) : *text;
+    *text = found != NULL ? bytes_of(found + 1, text->size - taken.size - 1) : bytes_of(NULL, 0);
+    return taken;
+}
+
+bool shell_next_keyspace(struct bytes *info, struct bytes *out_number, struct bytes *out_name)
+{
+    while (info->size > 0) {
+        struct bytes line = take_until(info, '\n');
+        const struct bytes db = take_until(&line, ':');
+        if (db.size > 2 && bytes_equal(take_until(&line, '='), bytes_of_text("name"))) {
+            *out_number = bytes_of(db.data + 2, db.size - 2);
+            *out_name = take_until(&line, ',');
+            return true;
+        }
+    }
+    return false;
+}

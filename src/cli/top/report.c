@@ -1,0 +1,346 @@
+#include "cli/top/report.h"
+
+#include "cli/connect/cluster_client.h"
+#include "cli/text/size_text.h"
+#include "cli/text/terminal.h"
+
+#include <time.h>
+
+#define COLUMNS_MAX 12
+#define ROWS_SHOWN  10 /* Where the height is not limited. */
+
+/* How rows of different nodes about the same key are combined. */
+enum merge { MERGE_NONE, MERGE_SUM, MERGE_MAX };
+
+struct column {
+    const char *field;
+    const char *title;
+    int width; /* Negative: aligned to the left. */
+};
+
+/* A list of the page. It is sorted by its first column, and then by the second. */
+static const struct section {
+    const char *name;
+    const char *title;
+    enum top_view view;
+    enum merge merge;
+    struct column columns[COLUMNS_MAX + 1];
+} SECTIONS[] = {
+    {"busiest",
+     "Busiest keys",
+     TOP_VIEW_KEYS,
+     MERGE_SUM,
+     {{"requests_per_second", "requests/s", 10}, {"keyspace", "keyspace", -16}, {"key", "key", 0}}},
+    {"contended",
+     "Most contended keys",
+     TOP_VIEW_KEYS,
+     MERGE_SUM,
+     {{"conflicts", "conflicts", 10}, {"keyspace", "keyspace", -16}, {"key", "key", 0}}},
+    {"largest",
+     "Largest keys",
+     TOP_VIEW_KEYS,
+     MERGE_MAX,
+     {{"bytes", "size", 10},
+      {"keyspace", "keyspace", -16},
+      {"type", "type", -6},
+      {"key", "key", 0}}},
+    {"keyspaces",
+     "Keyspaces",
+     TOP_VIEW_KEYS,
+     MERGE_MAX,
+     {{"bytes", "size", 10}, {"keyspace", "keyspace", 0}}},
+    {"running",
+     "Running scripts",
+     TOP_VIEW_SLOW,
+     MERGE_NONE,
+     {{"execution_ms", "ms", 6},
+      {"node", "node", 4},
+      {"keyspace", "keyspace", -10},
+      {"script", "script", -40},
+      {"key", "key", 0}}},
+    {"entries",
+     "Slow commands (ms)",
+     TOP_VIEW_SLOW,
+     MERGE_NONE,
+     {{"execution_ms", "exec", 6},
+      {"took_us", "total", 6},
+      {"disk_ms", "disk", 5},
+      {"lock_ms", "lock", 5},
+      {"leader_ms", "leader", 6},
+      {"unix_ms", "UTC", -14},
+      {"node", "node", 4},
+      {"user", "user", -8},
+      {"keyspace", "keyspace", -10},
+      {"command", "command", -8},
+      {"keys", "keys", -16},
+      {"argument", "argument", 0}}},
+};
+
+#define SECTION_COUNT (sizeof SECTIONS / sizeof SECTIONS[0])
+
+const char *top_view_path(enum top_view view)
+{
+    static const char *const PATHS[] = {"/metrics", "/v1/cluster/top-keys", "/v1/cluster/slowlog"};
+    return PATHS[view];
+}
+
+/* ---- merging ---- */
+
+static bool has_same(const json_t *a, const json_t *b, const char *field)
+{
+    const json_t *left = json_object_get(a, field);
+    const json_t *right = json_object_get(b, field);
+    return left == right || json_equal(left, right);
+}
+
+/* A hidden key can be recognised only by its size. */
+static bool is_same_row(const struct section *section, const json_t *a, const json_t *b)
+{
+    const bool is_hidden = json_is_null(json_object_get(a, "key"));
+    return section->merge != MERGE_NONE && has_same(a, b, "keyspace") && has_same(a, b, "key") &&
+           (!is_hidden || (section->merge == MERGE_MAX && has_same(a, b, "bytes")));
+}
+
+static bool goes_before(const struct section *section, const json_t *a, const json_t *b)
+{
+    const char *first = section->columns[0].field;
+    const char *field = has_same(a, b, first) ? section->columns[1].field : first;
+    return cluster_number(a, field) > cluster_number(b, field);
+}
+
+static void add_row(const struct section *section, json_t *rows, json_t *row)
+{
+    const char *field = section->columns[0].field;
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        if (is_same_row(section, row, json_array_get(rows, i))) {
+            const uint64_t old = (uint64_t)cluster_number(json_array_get(rows, i), field);
+            const uint64_t own = (uint64_t)cluster_number(row, field);
+            const uint64_t higher = old > own ? old : own;
+            const uint64_t merged = section->merge == MERGE_SUM ? old + own : higher;
+            (void)json_object_set_new(row, field, json_integer((json_int_t)merged));
+            (void)json_array_remove(rows, i);
+            break;
+        }
+    }
+    size_t from = 0;
+    for (size_t end = json_array_size(rows); from < end;) {
+        const size_t middle = from + (end - from) / 2;
+        if (goes_before(section, row, json_array_get(rows, middle))) {
+            end = middle;
+        } else {
+            from = middle + 1;
+        }
+    }
+    (void)json_array_insert(rows, from, row);
+}
+
+json_t *top_report_new(enum top_view view)
+{
+    json_t *report = json_pack("{s:[]}", "errors");
+    for (size_t i = 0; i < SECTION_COUNT; i++) {
+        if (SECTIONS[i].view == view) {
+            (void)json_object_set_new(report, SECTIONS[i].name, json_array());
+        }
+    }
+    return report;
+}
+
+void top_report_add(json_t *report, uint32_t node, struct bytes page, const char *error)
+{
+    json_t *json =
+        error[0] == '\0' ? json_loadb((const char *)page.data, page.size, 0, NULL) : NULL;
+    if (json == NULL) {
+        (void)json_array_append_new(json_object_get(report, "errors"),
+                                    json_pack("{s:i,s:s}", "node", (int)node, "error",
+                                              error[0] != '\0' ? error : "the answer is not JSON"));
+        return;
+    }
+    for (const struct section *section = SECTIONS; section < SECTIONS + SECTION_COUNT; section++) {
+        const json_t *rows = json_object_get(json, section->name);
+        for (size_t i = 0; i < json_array_size(rows); i++) {
+            if (section->merge == MERGE_NONE) {
+                (void)json_object_set_new(json_array_get(rows, i), "node", json_integer(node));
+            }
+            add_row(section, json_object_get(report, section->name), json_array_get(rows, i));
+        }
+    }
+    json_t *percent = json_object_get(json, "scanned_percent");
+    const json_t *lowest = json_object_get(report, "scanned_percent");
+    if (percent != NULL &&
+        (lowest == NULL || json_integer_value(percent) < json_integer_value(lowest))) {
+        (void)json_object_set(report, "scanned_percent", percent);
+    }
+    json_decref(json);
+}
+
+bool top_report_is_partial(const json_t *report)
+{
+    const json_t *percent = json_object_get(report, "scanned_percent");
+    return percent != NULL && json_integer_value(percent) < 100;
+}
+
+/* ---- cells ---- */
+
+static int hex_value(char digit)
+{
+    if (digit >= '0' && digit <= '9') {
+        return digit - '0';
+    }
+    return digit >= 'A' && digit <= 'F' ? digit - 'A' + 10 : -1;
+}
+
+/* Keys and arguments come percent-encoded. */
+static void append_text(struct buf *out, const json_t *value, bool is_encoded)
+{
+    struct buf text = {0};
+    for (const char *at = json_is_string(value) ? json_string_value(value) : ""; *at != '\0';
+         at++) {
+        const bool is_escape =
+            is_encoded && at[0] == '%' && hex_value(at[1]) >= 0 && hex_value(at[2]) >= 0;
+        buf_append_uint(&text,
+                        (uint8_t)(is_escape ? hex_value(at[1]) * 16 + hex_value(at[2]) : *at), 1);
+        at += is_escape ? 2 : 0;
+    }
+    terminal_append(out, buf_bytes(&text), TERMINAL_ITEM);
+    buf_deinit(&text);
+}
+
+static void append_readable(struct buf *out, const char *field, int64_t number)
+{
+    const time_t seconds = (time_t)(number / 1000);
+    struct tm parts;
+    if (strcmp(field, "bytes") == 0) {
+        char text[SIZE_TEXT_SIZE];
+        buf_append_text(out, size_text(number, text));
+    } else if (strcmp(field, "unix_ms") == 0 && gmtime_r(&seconds, &parts) != NULL) {
+        buf_append_format(out, "%02d-%02d %02d:%02d:%02d", parts.tm_mon + 1, parts.tm_mday,
+                          parts.tm_hour, parts.tm_min, parts.tm_sec);
+    } else {
+        buf_append_format(out, "%lld",
+                          (long long)(strcmp(field, "took_us") == 0 ? number / 1000 : number));
+    }
+}
+
+static void append_cell(struct buf *out, const json_t *row, const char *field, bool is_plain)
+{
+    const json_t *value = json_object_get(row, field);
+    if (json_is_integer(value) && is_plain) {
+        buf_append_format(out, "%lld", (long long)json_integer_value(value));
+    } else if (json_is_integer(value)) {
+        append_readable(out, field, json_integer_value(value));
+    } else if (json_is_string(value)) {
+        append_text(out, value, strcmp(field, "user") != 0);
+    } else if (json_array_size(value) == 0) {
+        buf_append_text(out, strcmp(field, "key") == 0 ? "(hidden)" : "-");
+    }
+    for (size_t i = 0; i < json_array_size(value); i++) {
+        buf_append_text(out, i > 0 ? " " : "");
+        append_text(out, json_array_get(value, i), true);
+    }
+}
+
+/* ---- printing ---- */
+
+/* The titles if `row` is NULL. */
+static void append_row(struct buf *out, const struct section *section, const json_t *row)
+{
+    struct buf cell = {0};
+    for (const struct column *column = section->columns; column->field != NULL; column++) {
+        buf_clear(&cell);
+        if (row != NULL) {
+            append_cell(&cell, row, column->field, false);
+        }
+        buf_append(&cell, bytes_of("", 1));
+        buf_append_format(out, "%*s%c", column->width,
+                          row != NULL ? (const char *)buf_bytes(&cell).data : column->title,
+                          column[1].field != NULL ? ' ' : '\n');
+    }
+    buf_deinit(&cell);
+}
+
+static void append_sections(const json_t *report, size_t rows_max, struct buf *out)
+{
+    const json_t *errors = json_object_get(report, "errors");
+    for (size_t i = 0; i < json_array_size(errors); i++) {
+        const json_t *error = json_array_get(errors, i);
+        char scratch[24];
+        buf_append_format(out, "node %lld is left out: ", (long long)cluster_number(error, "node"));
+        terminal_append(out, bytes_of_text(cluster_field(error, "error", scratch)),
+                        TERMINAL_MESSAGE);
+        buf_append_text(out, "\n");
+    }
+    for (const struct section *section = SECTIONS; section < SECTIONS + SECTION_COUNT; section++) {
+        const json_t *rows = json_object_get(report, section->name);
+        if (rows == NULL) {
+            continue;
+        }
+        buf_append_text(out, section->title);
+        if (strcmp(section->name, "largest") == 0 && top_report_is_partial(report)) {
+            buf_append_format(out, " (%lld %% searched)",
+                              (long long)cluster_number(report, "scanned_percent"));
+        }
+        buf_append_text(out, json_array_size(rows) > 0 ? "\n" : ": none\n");
+        for (size_t i = 0; i < json_array_size(rows) && i < rows_max; i++) {
+            if (i == 0) {
+                append_row(out, section, NULL);
+            }
+            append_row(out, section, json_array_get(rows, i));
+        }
+        buf_append_text(out, "\n");
+    }
+}
+
+/* Appends as much of the text as fits the frame, and returns whether all its lines did. */
+static bool append_clipped(struct bytes text, const struct top_frame *frame, struct buf *out)
+{
+    size_t at = 0;
+    for (size_t lines = 0; at < text.size && lines < frame->height; lines++) {
+        const uint8_t *line = text.data + at;
+        const size_t whole = (size_t)((const uint8_t *)memchr(line, '\n', text.size - at) - line);
+        size_t size = whole < frame->width ? whole : frame->width;
+        while (size > 0 && (line[size] & 0xc0) == 0x80) {
+            size--; /* Not inside a UTF-8 sequence. */
+        }
+        buf_append(out, bytes_of(line, size));
+        buf_append_text(out, "\n");
+        at += whole + 1;
+    }
+    return at == text.size;
+}
+
+void top_report_draw(const json_t *report, const struct top_frame *frame, struct buf *out)
+{
+    if (frame->height == 0) {
+        append_sections(report, ROWS_SHOWN, out);
+        return;
+    }
+    const size_t start = buf_size(out);
+    struct buf text = {0};
+    bool fits = false;
+    for (size_t rows_max = frame->height; rows_max > 0 && !fits; rows_max--) {
+        buf_clear(&text);
+        buf_chop_to(out, start);
+        append_sections(report, rows_max, &text);
+        buf_append_text(&text, "q quits; n nodes, k keys, s slow\n");
+        fits = append_clipped(buf_bytes(&text), frame, out);
+    }
+    buf_deinit(&text);
+}
+
+void top_report_plain(const json_t *report, struct buf *out)
+{
+    static const struct section ERRORS = {.name = "errors",
+                                          .columns = {{.field = "node"}, {.field = "error"}}};
+    for (size_t k = 0; k <= SECTION_COUNT; k++) {
+        const struct section *section = k < SECTION_COUNT ? &SECTIONS[k] : &ERRORS;
+        const json_t *rows = json_object_get(report, section->name);
+        for (size_t i = 0; i < json_array_size(rows); i++) {
+            buf_append_text(out, section->name);
+            for (const struct column *column = section->columns; column->field != NULL; column++) {
+                buf_append_text(out, "\t");
+                append_cell(out, json_array_get(rows, i), column->field, true);
+            }
+            buf_append_text(out, "\n");
+        }
+    }
+}

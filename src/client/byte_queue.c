@@ -1,0 +1,123 @@
+#include "client/byte_queue.h"
+
+#include "base/os/heap_try.h"
+
+#define CAPACITY_FIRST ((size_t)256)
+/* A stream that was emptied gives back more than this. */
+#define CAPACITY_KEPT ((size_t)64 * 1024)
+
+void stream_deinit(struct stream *stream)
+{
+    heap_try_free(stream->data);
+    *stream = (struct stream){0};
+}
+
+void stream_clear(struct stream *stream)
+{
+    if (stream->capacity > CAPACITY_KEPT) {
+        stream_deinit(stream);
+    }
+    stream->start = 0;
+    stream->end = 0;
+    stream->has_failed = false;
+}
+
+struct bytes stream_bytes(const struct stream *stream)
+{
+    static const uint8_t nothing[1] = {0};
+    return stream->data == NULL
+               ? bytes_of(nothing, 0)
+               : bytes_of(stream->data + stream->start, stream->end - stream->start);
+}
+
+/* Doubles the memory until `size` more bytes fit. */
+static bool grow(struct stream *stream, size_t size)
+{
+    size_t capacity = stream->capacity > 0 ? stream->capacity : CAPACITY_FIRST / 2;
+    do {
+        capacity = capacity > SIZE_MAX / 2 ? 0 : 2 * capacity;
+    } while (capacity > 0 && capacity - stream->end < size);
+    uint8_t *data = capacity > 0 ? heap_try_resize(stream->data, capacity) : NULL;
+    if (data == NULL) {
+        stream->has_failed = true;
+        return false;
+    }
+    stream->data = data;
+    stream->capacity = capacity;
+    return true;
+}
+
+uint8_t *stream_reserve(struct stream *stream, size_t size)
+{
+    const size_t used = stream->end - stream->start;
+    if (stream->capacity - stream->end >= size) {
+        return stream->data + stream->end;
+    }
+    if (stream->start > 0 && used > 0) {
+        memmove(stream->data, stream->data + stream->start, used);
+    }
+    /* Sliding down is cheaper than growing once at least half of the memory was taken. */
+    const bool is_roomy = stream->start >= used && stream->capacity - used >= size;
+    stream->start = 0;
+    stream->end = used;
+    if (!is_roomy && !grow(stream, size)) {
+        return NULL;
+    }
+    return stream->data + used;
+}
+
+void stream_added(struct stream *stream, size_t size)
+{
+    stream->end += size;
+}
+
+void stream_append(struct stream *stream, struct bytes bytes)
+{
+    uint8_t *room =
+        bytes.size > 0 && !stream->has_failed ? stream_reserve(stream, bytes.size) : NULL;
+    if (room != NULL) {
+        memcpy(room, bytes.data, bytes.size);
+        stream->end += bytes.size;
+    }
+}
+
+void stream_append_text(struct stream *stream, const char *text)
+{
+    stream_append(stream, bytes_of_text(text));
+}
+
+void stream_consume(struct stream *stream, size_t size)
+{
+    stream->start += size;
+    if (stream->start == stream->end) {
+        const bool has_failed = stream->has_failed;
+        stream_clear(stream);
+        stream->has_failed = has_failed;
+    }
+}
+
+static void append_count(struct stream *stream, char type, size_t count)
+{
+    uint8_t line[24] = {(uint8_t)type};
+    size_t size = 1 + bytes_from_int64((int64_t)count, line + 1);
+    line[size++] = '\r';
+    line[size++] = '\n';
+    stream_append(stream, bytes_of(line, size));
+}
+
+void stream_command(struct stream *stream, size_t word_count)
+{
+    append_count(stream, '*', word_count);
+}
+
+void stream_word(struct stream *stream, struct bytes word)
+{
+    append_count(stream, '$', word.size);
+    stream_append(stream, word);
+    stream_append_text(stream, "\r\n");
+}
+
+void stream_word_text(struct stream *stream, const char *word)
+{
+    stream_word(stream, bytes_of_text(word));
+}

@@ -1,0 +1,222 @@
+/* Calls that wait and are about many keys, and lists of keys.
+ *
+ * A node of 0.1.0 looks for options (LEVEL, AFTER ...) at the end of a command, also where keys
+ * stand. For such a node a command is padded with words that change nothing and name no option. */
+#include "base/os/heap_try.h"
+#include "base/text/glob.h"
+#include "client/calls.h"
+#include "client/reply.h"
+
+#include <stdio.h>
+
+static bool is_option(struct quorate_bytes key)
+{
+    return encode_option_width(bytes_of(key.data, key.size)) > 0;
+}
+
+/* The last of `count` keys, each `step` apart, that is called like no option; `count` when there is
+ * none. */
+static size_t last_plain(const struct quorate_bytes *keys, size_t count, size_t step)
+{
+    for (size_t i = count; i > 0; i--) {
+        if (!is_option(keys[(i - 1) * step])) {
+            return i - 1;
+        }
+    }
+    return count;
+}
+
+static bool ends_as_option(const struct quorate_bytes *keys, size_t count)
+{
+    return count > 1 && (is_option(keys[count - 2]) || is_option(keys[count - 1]));
+}
+
+static int fail_empty(struct quorate *db)
+{
+    return handle_fail(db, QUORATE_MISUSE, "there are no keys");
+}
+
+static void pad(struct words *words, struct quorate_bytes first, struct quorate_bytes second)
+{
+    words_add(words, first);
+    words_add(words, second);
+    words->padding_count = 2;
+}
+
+int quorate_delete(struct quorate *db,
+                   const struct quorate_bytes *keys,
+                   size_t count,
+                   const struct quorate_options *options,
+                   uint64_t *out_deleted)
+{
+    struct words words = {0};
+    struct quorate_reply *reply = NULL;
+    const size_t plain = last_plain(keys, count, 1);
+    if (count == 0) {
+        return fail_empty(db);
+    }
+    words_add_text(&words, "DEL");
+    for (size_t i = 0; i < count; i++) {
+        words_add(&words, keys[i]);
+    }
+    words.needs_prefix = count > 1 && plain == count;
+    if (plain < count && ends_as_option(keys, count)) {
+        pad(&words, keys[plain], keys[plain]); /* Once more is no other than once. */
+    }
+    const int result = calls_ask(db, &words, options, QUORATE_INTEGER, &reply);
+    if (result == QUORATE_OK && out_deleted != NULL) {
+        *out_deleted = (uint64_t)quorate_reply_integer(reply);
+    }
+    quorate_reply_free(reply);
+    return result;
+}
+
+int quorate_get_many(struct quorate *db,
+                     const struct quorate_bytes *keys,
+                     size_t count,
+                     const struct quorate_options *options,
+                     struct quorate_reply **out_reply)
+{
+    struct words words = {0};
+    struct quorate_reply *reply = NULL;
+    if (count == 0) {
+        return fail_empty(db);
+    }
+    words_add_text(&words, "MGET");
+    for (size_t i = 0; i < count; i++) {
+        words_add(&words, keys[i]);
+    }
+    const bool is_padded = ends_as_option(keys, count);
+    if (is_padded) {
+        pad(&words, quorate_text("-"), quorate_text("-"));
+    }
+    const int result = calls_ask(db, &words, options, QUORATE_ARRAY, &reply);
+    if (result != QUORATE_OK) {
+        return result;
+    }
+    if (reply->count != count && !(is_padded && reply->count == count + 2)) {
+        quorate_reply_free(reply);
+        return handle_fail(db, QUORATE_REFUSED,
+                           "the answer has another number of values than keys");
+    }
+    reply->count = count;
+    *out_reply = reply;
+    return QUORATE_OK;
+}
+
+int quorate_set_many(struct quorate *db,
+                     const struct quorate_bytes *pairs,
+                     size_t count,
+                     const struct quorate_options *options)
+{
+    struct words words = {0};
+    struct quorate_reply *reply = NULL;
+    const size_t plain = last_plain(pairs, count, 2);
+    if (count == 0) {
+        return fail_empty(db);
+    }
+    words_add_text(&words, "MSET");
+    for (size_t i = 0; i < 2 * count; i++) {
+        words_add(&words, pairs[i]);
+    }
+    words.needs_prefix = count > 1 && plain == count;
+    if (plain + 1 < count) { /* The last value of that key, so it stays what it is. */
+        pad(&words, pairs[2 * plain], pairs[2 * plain + 1]);
+    }
+    const int result = calls_ask(db, &words, options, QUORATE_STATUS, &reply);
+    quorate_reply_free(reply);
+    return result;
+}
+
+/* ---- lists ---- */
+
+#define SCAN_COUNT "1000"
+
+struct quorate_scan {
+    struct quorate *db;
+    struct quorate_options options;
+    struct stream pattern;
+    char cursor[32];
+    struct quorate_reply *page; /* [cursor, keys]; NULL: none yet. */
+    size_t at;                  /* The next key of it. */
+    bool is_last;
+};
+
+int quorate_scan_open(struct quorate *db,
+                      struct quorate_bytes prefix,
+                      const struct quorate_options *options,
+                      struct quorate_scan **out_scan)
+{
+    struct quorate_options own;
+    if (!request_options(options, &own)) {
+        return handle_fail(db, QUORATE_MISUSE, "%s", REQUEST_NO_OPTIONS);
+    }
+    struct quorate_scan *scan = heap_try_alloc(sizeof *scan);
+    uint8_t *room = scan != NULL ? stream_reserve(&scan->pattern, 2 * prefix.size + 1) : NULL;
+    if (room == NULL) {
+        heap_try_free(scan);
+        return handle_fail(db, QUORATE_NO_MEMORY, "out of memory");
+    }
+    stream_added(&scan->pattern, glob_quote(bytes_of(prefix.data, prefix.size), room));
+    stream_append_text(&scan->pattern, "*");
+    scan->db = db;
+    scan->options = own;
+    scan->cursor[0] = '0';
+    *out_scan = scan;
+    return QUORATE_OK;
+}
+
+static int next_page(struct quorate_scan *scan)
+{
+    struct words words = {0};
+    struct quorate_reply *page = NULL;
+    const struct bytes pattern = stream_bytes(&scan->pattern);
+    words_add_text(&words, "SCAN");
+    words_add_text(&words, scan->cursor);
+    words_add_text(&words, "MATCH");
+    words_add(&words, (struct quorate_bytes){pattern.data, pattern.size});
+    words_add_text(&words, "COUNT");
+    words_add_text(&words, SCAN_COUNT);
+    const int result = calls_ask(scan->db, &words, &scan->options, QUORATE_ARRAY, &page);
+    if (result != QUORATE_OK) {
+        return result;
+    }
+    const struct bytes cursor = reply_text(quorate_reply_at(page, 0));
+    if (cursor.size == 0 || cursor.size >= sizeof scan->cursor) {
+        quorate_reply_free(page);
+        return handle_fail(scan->db, QUORATE_REFUSED, "the answer to SCAN has no cursor");
+    }
+    memcpy(scan->cursor, cursor.data, cursor.size + 1); /* With its 0. */
+    scan->is_last = strcmp(scan->cursor, "0") == 0;
+    quorate_reply_free(scan->page);
+    scan->page = page;
+    scan->at = 0;
+    return QUORATE_OK;
+}
+
+int quorate_scan_next(struct quorate_scan *scan, struct quorate_bytes *out_key)
+{
+    for (;;) {
+        const struct quorate_reply *keys = quorate_reply_at(scan->page, 1);
+        if (scan->at < quorate_reply_count(keys)) {
+            *out_key = quorate_reply_bytes(quorate_reply_at(keys, scan->at++));
+            return QUORATE_OK;
+        }
+        if (scan->is_last) {
+            return QUORATE_END;
+        }
+        const int result = next_page(scan);
+        if (result != QUORATE_OK) {
+            return result;
+        }
+    }
+}
+
+void quorate_scan_close(struct quorate_scan *scan)
+{
+    if (scan != NULL) {
+        quorate_reply_free(scan->page);
+        stream_deinit(&scan->pattern);
+        heap_try_free(scan);
+    }
+}

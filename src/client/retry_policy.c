@@ -1,0 +1,74 @@
+#include "client/retry_policy.h"
+
+#include "client/reply.h"
+
+/* Nothing was done, and another try may do better. */
+static bool is_passing(const struct tries *tries, const struct quorate_reply *reply)
+{
+    static const char *const prefixes[] = {"CLUSTERDOWN", "TRYAGAIN", "BUSY", "NOREPLICAS",
+                                           "CAUSAL"};
+    for (size_t i = 0; i < sizeof prefixes / sizeof prefixes[0]; i++) {
+        if (reply_has_prefix(reply, prefixes[i])) {
+            return true;
+        }
+    }
+    /* A disk that cannot be read: another node has the same data. */
+    return !tries->writes && reply_has_prefix(reply, "ERR storage:");
+}
+
+/* The code alone is not enough: a script that predates it may return it as its own error. */
+static bool is_halted(const struct quorate_reply *reply)
+{
+    return reply_has_prefix(reply, "HALTED an earlier command of this connection");
+}
+
+bool verdict_halts(const struct quorate_reply *reply)
+{
+    return is_passing(&(struct tries){.writes = true}, reply) || reply_has_prefix(reply, "MOVED") ||
+           is_halted(reply) || reply_has_prefix(reply, "OUTCOMEUNKNOWN");
+}
+
+static bool mentions(const struct quorate_reply *reply, const char *word)
+{
+    const struct quorate_bytes text = quorate_reply_bytes(reply);
+    return strstr(text.data, word) != NULL;
+}
+
+enum verdict verdict_of_reply(struct tries *tries, const struct quorate_reply *reply)
+{
+    if (quorate_reply_type(reply) != QUORATE_ERROR) {
+        return VERDICT_DONE;
+    }
+    if (reply_has_prefix(reply, "MOVED")) {
+        return VERDICT_MOVED;
+    }
+    if (is_halted(reply)) {
+        return VERDICT_HALTED;
+    }
+    if (is_passing(tries, reply)) {
+        return VERDICT_AGAIN;
+    }
+    if (reply_has_prefix(reply, "OUTCOMEUNKNOWN")) {
+        tries->is_in_doubt = tries->writes;
+        /* Where the id has expired, the same id would never be answered otherwise. */
+        return tries->is_repeatable && !mentions(reply, "REQIDEXPIRED") ? VERDICT_AGAIN
+                                                                        : VERDICT_UNKNOWN;
+    }
+    /* These say nothing of an earlier try. All others would have been said of it, too. */
+    const bool is_blind = reply_has_prefix(reply, "REQIDEXPIRED") ||
+                          reply_has_prefix(reply, "NOSPACE") || reply_has_prefix(reply, "NOPERM") ||
+                          reply_has_prefix(reply, "NOAUTH") ||
+                          reply_has_prefix(reply, "ERR the keyspace was dropped");
+    return is_blind && tries->is_in_doubt ? VERDICT_UNKNOWN : VERDICT_DONE;
+}
+
+enum verdict verdict_of_loss(struct tries *tries, bool was_sent)
+{
+    tries->is_in_doubt = tries->is_in_doubt || (was_sent && tries->writes);
+    return tries->is_repeatable || !was_sent ? VERDICT_AGAIN : VERDICT_UNKNOWN;
+}
+
+enum verdict verdict_of_deadline(const struct tries *tries, bool is_out)
+{
+    return tries->writes && (tries->is_in_doubt || is_out) ? VERDICT_UNKNOWN : VERDICT_GIVE_UP;
+}

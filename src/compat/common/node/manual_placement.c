@@ -1,0 +1,664 @@
+#include "compat/common/node/manual_placement.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "compat/common/node/eviction_check.h"
+#include "compat/common/node/private.h"
+#include "compat/common/node/reservation.h"
+#include "node/context/context.h"
+#include "node/control/health/local_status.h"
+#include "node/control/state.h"
+#include "node/links/peers.h"
+#include "node/raft/liveness.h"
+
+#include <stdio.h>
+
+/* After a try that came to nothing. */
+#define AGAIN_MS 100
+/* After one that did, and at the beginning: a turn of its own, whatever else happens. */
+#define SOON_MS 1
+
+/* Between two questions to nodes that lack the final map, and the silence that ends them. */
+#define SPREAD_ASK_MS     10
+#define SPREAD_SILENCE_MS 1000
+
+/* Between two looks at who has answered, and two calls of `plan`. */
+#define PLAN_AGAIN_MS 25
+/* For nodes that hold no keys any more to lose their votes and leave the map, so that their
+ * addresses can be used again. They may need a majority that is not there. */
+#define GONE_MS 3000
+
+/* `telling` of changes that are about no shard. */
+#define TELLS_RESHARD (SEATING_SHARDS_MAX + 0)
+#define TELLS_LEAVE   (SEATING_SHARDS_MAX + 1)
+#define TELLS_CANCEL  (SEATING_SHARDS_MAX + 2)
+
+static void finish(struct seating *seating, int result, const char *text)
+{
+    struct router *router = seating->control->router;
+    router_change_map_cancel(router, &seating->change);
+    list_remove(&seating->link);
+    seating->control = NULL;
+    seating->result = result;
+    if (text != seating->text) {
+        (void)snprintf(seating->text, sizeof seating->text, "%s", text);
+    }
+    seating->done(seating);
+}
+
+/* Those who are to leave the cluster, from 0 on; NODE_NONE past the last. */
+static node_id leaver_at(const struct seating *seating, size_t at)
+{
+    return at < seating->evicted_count    ? seating->evicted[at]
+           : at == seating->evicted_count ? seating->leaving
+                                          : NODE_NONE;
+}
+
+static enum leaver_state state_of_leaving(const struct seating *seating)
+{
+    return leaver_state_of(seating->control, seating->leaving, seating->named_at_ms);
+}
+
+static void probe_leaving(struct seating *seating)
+{
+    const uint64_t now_ms = seating->control->ctx->now_ms;
+    if (seating->leaving == NODE_NONE || state_of_leaving(seating) != LEAVER_UNKNOWN) {
+        seating->probe_at_ms = 0;
+    } else if (now_ms >= seating->probe_at_ms) {
+        seating->probe_at_ms = now_ms + AGAIN_MS;
+        leaver_probe(seating->control, seating->leaving);
+    }
+}
+
+/* ---- what the wish was made from ---- */
+
+static uint16_t read_targets(const struct seating *seating,
+                             struct cluster_members out_targets[SEATING_SHARDS_MAX])
+{
+    uint16_t count = 0;
+    while (count < SEATING_SHARDS_MAX &&
+           node_seats_of(seating->control->ctx, cluster_name_bytes(&seating->keyspace), count,
+                         &out_targets[count])) {
+        count++;
+    }
+    return count;
+}
+
+/* Ends the wish, and returns true, if the targets have changed in a way that it does not know. */
+static bool ends_as_overtaken(struct seating *seating)
+{
+    struct cluster_members targets[SEATING_SHARDS_MAX];
+    const uint16_t count = read_targets(seating, targets);
+    bool is_known = count == seating->known_count;
+    for (size_t i = 0; i < count && is_known; i++) {
+        is_known = cluster_members_same(&targets[i], &seating->known[i]) ||
+                   (count == seating->shard_count &&
+                    cluster_members_same(&targets[i], &seating->shards[i]));
+    }
+    if (is_known || seating->known_count == 0) {
+        return false;
+    }
+    finish(seating, Q_ESTALE, "somebody else has changed the shards meanwhile");
+    return true;
+}
+
+/* ---- the plan ---- */
+
+/* Asks the members of which it is not known yet whether they are alive. True: there are none. */
+static bool is_everyone_known(const struct seating *seating)
+{
+    struct control *control = seating->control;
+    bool is_known = true;
+    for (size_t i = 0; i < links_peer_count(control->links); i++) {
+        const struct peer *peer = links_peer_at(control->links, i);
+        if (peer->heard_at_ms < seating->began_ms &&
+            links_silent_ms(control->links, peer->id) < seating->silence_ms) {
+            liveness_ask(control->groups, peer->id);
+            is_known = false;
+        }
+    }
+    return is_known;
+}
+
+static void make_plan(struct seating *seating)
+{
+    const int result = is_everyone_known(seating) ? seating->plan(seating) : Q_EAGAIN;
+    seating->is_planned = result == Q_OK;
+    seating->known_count = read_targets(seating, seating->known);
+    seating->again_ms = seating->control->ctx->now_ms + (result == Q_OK ? SOON_MS : PLAN_AGAIN_MS);
+    if (result != Q_OK && result != Q_EAGAIN) {
+        finish(seating, result, seating->text);
+    }
+}
+
+/* ---- one step ---- */
+
+/* What it says is judged in the next turn: `done` must not be called from within another call. */
+static void answered(struct map_change *change)
+{
+    struct seating *seating = change->owner;
+    seating->is_asking = false;
+    if (change->result != Q_OK) {
+        seating->again_ms = seating->control->ctx->now_ms + AGAIN_MS;
+        return;
+    }
+    seating->again_ms = seating->control->ctx->now_ms + SOON_MS;
+    seating->map_version = change->version;
+    if (seating->telling == TELLS_RESHARD) {
+        seating->has_resharded = true;
+        seating->known_count = seating->shard_count;
+        memcpy(seating->known, seating->shards, sizeof seating->known);
+    } else if (seating->telling < SEATING_SHARDS_MAX) {
+        seating->has_told[seating->telling] = true;
+        seating->known[seating->telling] = seating->shards[seating->telling];
+    }
+}
+
+static void ask(struct seating *seating, size_t about, const struct cluster_command *command)
+{
+    seating->telling = about;
+    seating->is_asking = true;
+    seating->change = (struct map_change){.done = answered, .owner = seating};
+    router_change_map(seating->control->router, &seating->change, command, 0);
+}
+
+static void ask_for_reshard(struct seating *seating, const struct cluster_keyspace *keyspace)
+{
+    uint8_t seats[CLUSTER_COMMAND_SEATS_SIZE * SEATING_SHARDS_MAX];
+    struct writer w = writer_of(seats, sizeof seats);
+    uint8_t labels[2 * SEATING_SHARDS_MAX];
+    struct writer label_writer = writer_of(labels, sizeof labels);
+    for (size_t i = 0; i < seating->shard_count; i++) {
+        cluster_command_add_seats(&w, &seating->shards[i]);
+        if (keyspace->placement == CLUSTER_PLACEMENT_RENDEZVOUS) {
+            (void)cluster_command_add_split(&label_writer, bytes_of(&seating->labels[i], 1));
+        }
+    }
+    Q_CHECK(!w.failed && !label_writer.failed);
+    struct cluster_command command = {
+        .kind = CLUSTER_COMMAND_RESHARD,
+        .made_for = keyspace->changed,
+        .keyspace = *keyspace,
+        .splits = bytes_of(labels, writer_size(&label_writer)),
+        .seats = bytes_of(seats, writer_size(&w)),
+    };
+    command.keyspace.shard_count = seating->shard_count;
+    ask(seating, TELLS_RESHARD, &command);
+}
+
+/* A reshard waits until every replica is there. Of one that is to go and does not answer that would
+ * be for ever: then there is none, and who wants it asks again when the node has left. A node
+ * that was alive when it was named is waited for, because the reshard may carry its keys. */
+static void go_on_without_reshard(struct seating *seating, const struct cluster_keyspace *keyspace)
+{
+    const struct control *control = seating->control;
+    const node_id leaver = leaver_at(seating, 0);
+    if (leaver == NODE_NONE ||
+        (leaver == seating->leaving ? state_of_leaving(seating) != LEAVER_DEAD
+                                    : node_is_alive(control, leaver))) {
+        return;
+    }
+    const struct cluster_command command = {
+        .kind = CLUSTER_COMMAND_RESHARD,
+        .made_for = keyspace->changed,
+        .keyspace = *keyspace, /* With the number of shards that it has. */
+    };
+    ask(seating, TELLS_CANCEL, &command);
+}
+
+/* A node that has just joined may not be given anything before it has said that it is ready. */
+static bool are_ready(const struct cluster_map *map, const struct cluster_members *members)
+{
+    for (size_t i = 0; i < members->count; i++) {
+        const struct cluster_node *node = cluster_map_node(map, members->nodes[i]);
+        if (node != NULL && node->state == CLUSTER_NODE_JOINING) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool is_dead(const struct control *control, node_id id)
+{
+    return !node_may_answer(control, id) && peer_is_dead(control->links, id);
+}
+
+/* The shard only loses dead nodes, and cannot finish that before another dead one returns or
+ * leaves. No keys are on their way, so there is nothing to wait for. */
+static bool is_held_by_dead(const struct control *control, const struct cluster_shard *shard)
+{
+    const struct cluster_members *had[] = {&shard->replicas, &shard->abandoned};
+    for (size_t k = 0; k < 2; k++) {
+        for (size_t i = 0; i < had[k]->count; i++) {
+            const node_id id = had[k]->nodes[i];
+            if (!cluster_members_have(&shard->target, id) && !is_dead(control, id)) {
+                return false;
+            }
+        }
+    }
+    bool has_dead = false;
+    for (size_t i = 0; i < shard->target.count; i++) {
+        if (!cluster_members_have(&shard->replicas, shard->target.nodes[i])) {
+            return false;
+        }
+        has_dead = has_dead || is_dead(control, shard->target.nodes[i]);
+    }
+    return has_dead;
+}
+
+/* True: nothing is left to be said of the shards, and maybe something to be waited for. */
+static bool is_told(struct seating *seating,
+                    const struct cluster_keyspace *keyspace,
+                    bool *out_is_moving)
+{
+    const struct cluster_map *map = seating->control->ctx->view.map;
+    *out_is_moving = false;
+    for (size_t i = 0; i < map->shard_count; i++) {
+        const struct cluster_shard *shard = &map->shards[i];
+        if (shard->keyspace != keyspace->id) {
+            continue;
+        }
+        if (keyspace->placement == CLUSTER_PLACEMENT_RENDEZVOUS &&
+            seating_label(shard) != seating->labels[shard->index]) {
+            finish(seating, Q_ESTALE, "somebody else has asked for other shards");
+            return false;
+        }
+        const struct cluster_members *wanted = &seating->shards[shard->index];
+        *out_is_moving = *out_is_moving || (cluster_shard_is_moving(shard) &&
+                                            !is_held_by_dead(seating->control, shard));
+        if (cluster_members_same(&shard->target, wanted)) {
+            continue;
+        }
+        if (seating->has_told[shard->index]) {
+            finish(seating, Q_ESTALE, "somebody else has changed the members of the same shard");
+            return false;
+        }
+        if (ends_as_overtaken(seating)) {
+            return false;
+        }
+        const struct cluster_command command = {
+            .kind = CLUSTER_COMMAND_TARGET,
+            .made_for = shard->changed,
+            .group = shard->group,
+            .epoch = shard->epoch,
+            .members = *wanted,
+        };
+        ask(seating, shard->index, &command);
+        return false;
+    }
+    return true;
+}
+
+static bool has_leaderless_replica(const struct cluster_map *map, node_id id)
+{
+    for (size_t i = 0; i < map->shard_count; i++) {
+        if (cluster_members_have(&map->shards[i].replicas, id) &&
+            cluster_shard_is_leaderless(map, &map->shards[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Before cluster version 5 the map cannot say that a removing node was alive when it was named, and
+ * `gives_up_unfinalized` assumes that it was not. So a live node hands over its replicas first. */
+static bool must_hand_over_first(const struct seating *seating, node_id id)
+{
+    const struct node_context *ctx = seating->control->ctx;
+    return id == seating->leaving && ctx->options.gives_up_unfinalized &&
+           !node_has_version(ctx, CLUSTER_VERSION_5) && has_leaderless_replica(ctx->view.map, id) &&
+           state_of_leaving(seating) != LEAVER_DEAD;
+}
+
+/* Only when no shard is to have them: the planner would look for nodes in their place. */
+static bool has_let_go(struct seating *seating)
+{
+    for (size_t i = 0; leaver_at(seating, i) != NODE_NONE; i++) {
+        const struct cluster_node *node =
+            cluster_map_node(seating->control->ctx->view.map, leaver_at(seating, i));
+        if (node == NULL || node->state == CLUSTER_NODE_REMOVING) {
+            continue;
+        }
+        if (must_hand_over_first(seating, node->id)) {
+            return false;
+        }
+        const bool is_empty = node->state == CLUSTER_NODE_JOINING;
+        const struct cluster_command command = {
+            .kind = CLUSTER_COMMAND_STATE,
+            .made_for = node->changed,
+            .node = {.id = node->id, .state = is_empty ? CLUSTER_NODE_LEFT : CLUSTER_NODE_REMOVING},
+        };
+        ask(seating, TELLS_LEAVE, &command);
+        return false;
+    }
+    return true;
+}
+
+/* Records in the map that `leaving` was named while dead. True: nothing is left to record. */
+static bool has_judged_leaving(struct seating *seating)
+{
+    const struct node_context *ctx = seating->control->ctx;
+    const struct cluster_node *node = cluster_map_node(ctx->view.map, seating->leaving);
+    if (node == NULL || node->is_given_up || !node_has_version(ctx, CLUSTER_VERSION_5) ||
+        !has_leaderless_replica(ctx->view.map, node->id)) {
+        return true;
+    }
+    const enum leaver_state state = state_of_leaving(seating);
+    if (state == LEAVER_DEAD) {
+        const struct cluster_command command = {
+            .kind = CLUSTER_COMMAND_STATE,
+            .made_for = node->changed,
+            .node = {.id = node->id, .state = CLUSTER_NODE_REMOVING, .is_given_up = true},
+        };
+        ask(seating, TELLS_LEAVE, &command);
+    }
+    return state == LEAVER_ALIVE;
+}
+
+/* This node cannot wait for its own end. */
+static bool is_any_leaver_left(const struct seating *seating)
+{
+    const struct node_context *ctx = seating->control->ctx;
+    for (size_t i = 0; leaver_at(seating, i) != NODE_NONE; i++) {
+        const node_id id = leaver_at(seating, i);
+        if (id != ctx->self && cluster_map_node(ctx->view.map, id) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Asks the nodes that have not shown the final map; the question makes them fetch it. */
+static void wait_for_peers(struct seating *seating)
+{
+    struct control *control = seating->control;
+    if (!seating->are_gone) {
+        seating->are_gone = !is_any_leaver_left(seating) ||
+                            control->ctx->now_ms >= seating->deadline_ms ||
+                            control->ctx->now_ms >= seating->done_at_ms + GONE_MS;
+        seating->done_version = control->ctx->view.map->version;
+        seating->done_at_ms = seating->are_gone ? control->ctx->now_ms : seating->done_at_ms;
+    }
+    bool waits = !seating->are_gone;
+    for (size_t i = 0;
+         i < links_peer_count(control->links) && control->ctx->now_ms < seating->deadline_ms; i++) {
+        const struct peer *peer = links_peer_at(control->links, i);
+        const uint64_t since_ms =
+            peer->heard_at_ms > seating->done_at_ms ? peer->heard_at_ms : seating->done_at_ms;
+        if (peer->connected && peer->map_version < seating->done_version &&
+            control->ctx->now_ms < since_ms + SPREAD_SILENCE_MS) {
+            liveness_ask(control->groups, peer->id);
+            waits = true;
+        }
+    }
+    if (waits) {
+        seating->again_ms = control->ctx->now_ms + SPREAD_ASK_MS;
+    } else {
+        finish(seating, Q_OK, "");
+    }
+}
+
+static void reach_end(struct seating *seating)
+{
+    seating->done_version = seating->control->ctx->view.map->version;
+    seating->done_at_ms = seating->control->ctx->now_ms;
+    wait_for_peers(seating);
+}
+
+static bool is_wanted(const struct seating *seating, node_id id)
+{
+    bool is_found = false;
+    for (size_t i = 0; i < seating->shard_count && !is_found; i++) {
+        is_found = cluster_members_have(&seating->shards[i], id);
+    }
+    return is_found;
+}
+
+static void replace_wanted(struct seating *seating, node_id old_id, node_id new_id)
+{
+    for (size_t i = 0; i < seating->shard_count; i++) {
+        for (size_t k = 0; k < seating->shards[i].count; k++) {
+            if (seating->shards[i].nodes[k] == old_id) {
+                seating->shards[i].nodes[k] = new_id;
+                seating->has_told[i] = false;
+            }
+        }
+    }
+}
+
+/* A node that has restarted empty since the wish was made takes its predecessor's place in it. */
+static void follow_replacements(struct seating *seating)
+{
+    const struct cluster_map *map = seating->control->ctx->view.map;
+    for (size_t n = 0; n < map->node_count; n++) {
+        const struct cluster_node *node = &map->nodes[n];
+        if (node->replaces != NODE_NONE && !is_wanted(seating, node->id)) {
+            replace_wanted(seating, node->replaces, node->id);
+        }
+    }
+}
+
+/* Whatever is to be done next for the map to be as it is wanted. */
+static void go_on(struct seating *seating)
+{
+    const struct cluster_map *map = seating->control->ctx->view.map;
+    const struct cluster_keyspace *keyspace =
+        cluster_map_keyspace_by_name(map, cluster_name_bytes(&seating->keyspace));
+    if (seating->shard_count == 0) {
+        reach_end(seating);
+        return;
+    }
+    if (seating->plan == NULL) {
+        follow_replacements(seating); /* An owner with a `plan` is told to plan again. */
+    }
+    for (size_t i = 0; i < seating->shard_count; i++) {
+        if (!are_ready(map, &seating->shards[i])) {
+            return;
+        }
+    }
+    if (keyspace == NULL) {
+        return; /* The cluster has just been formed. */
+    }
+    if (keyspace->next_count > 0) {
+        go_on_without_reshard(seating, keyspace);
+        return;
+    }
+    if (keyspace->shard_count != seating->shard_count) {
+        if (seating->has_resharded) {
+            finish(seating, Q_ESTALE, "somebody else has asked for another number of shards");
+        } else if (!ends_as_overtaken(seating)) {
+            ask_for_reshard(seating, keyspace);
+        }
+        return;
+    }
+    bool is_moving = false;
+    if (is_told(seating, keyspace, &is_moving) && has_let_go(seating) &&
+        has_judged_leaving(seating) && !is_moving) {
+        reach_end(seating);
+    }
+}
+
+/* ---- the node's turn ---- */
+
+/* Some node of the plan has left, or is leaving, since the plan was made. */
+static bool is_outdated(const struct seating *seating)
+{
+    for (size_t i = 0; i < seating->shard_count; i++) {
+        for (size_t k = 0; k < seating->shards[i].count; k++) {
+            const struct cluster_node *member =
+                cluster_map_node(seating->control->ctx->view.map, seating->shards[i].nodes[k]);
+            if (member == NULL || member->state == CLUSTER_NODE_REMOVING) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* A step was refused. That is the owner's mistake only if the map is as it was for the plan. */
+static int judge_refusal(const struct seating *seating)
+{
+    return seating->map_version != 0 || (seating->plan != NULL && is_outdated(seating)) ? Q_ESTALE
+                                                                                        : Q_EINVAL;
+}
+
+static void step(struct seating *seating)
+{
+    const struct node_context *ctx = seating->control->ctx;
+    probe_leaving(seating);
+    if (seating->is_asking || ctx->now_ms < seating->again_ms) {
+        return;
+    }
+    if (seating->done_version != 0) {
+        wait_for_peers(seating);
+        return;
+    }
+    const int last = seating->change.result;
+    if (last == Q_EINVAL || last == Q_EUNAVAILABLE || last == Q_EUNKNOWN) {
+        char text[sizeof seating->text];
+        (void)snprintf(text, sizeof text, "%s", seating->change.text);
+        finish(seating, last == Q_EINVAL ? judge_refusal(seating) : Q_EUNAVAILABLE, text);
+        return;
+    }
+    if (ctx->now_ms >= seating->deadline_ms) {
+        finish(seating, Q_EUNAVAILABLE,
+               seating->is_planned
+                   ? "the replicas are still on their way to where they are to be; it goes on"
+                   : seating->text);
+        return;
+    }
+    if (ctx->booted && !seating->is_planned) {
+        make_plan(seating);
+    } else if (ctx->booted && ctx->view.map->version >= seating->map_version) {
+        go_on(seating);
+    }
+}
+
+void seating_turn(struct control *control)
+{
+    /* Whoever is told may begin another one, which has its turn later. */
+    struct list due;
+    list_init(&due);
+    struct list *link = list_first(&control->policy->seatings);
+    while (link != NULL) {
+        list_remove(link);
+        list_append(&due, link);
+        link = list_first(&control->policy->seatings);
+    }
+    link = list_first(&due);
+    while (link != NULL) {
+        list_remove(link);
+        list_append(&control->policy->seatings, link);
+        step(LIST_ITEM(link, struct seating, link));
+        link = list_first(&due);
+    }
+}
+
+uint64_t seating_deadline(const struct control *control)
+{
+    uint64_t at = UINT64_MAX;
+    for (struct list *link = control->policy->seatings.next; link != &control->policy->seatings;
+         link = link->next) {
+        const struct seating *seating = LIST_ITEM(link, struct seating, link);
+        const uint64_t next =
+            seating->again_ms > control->ctx->now_ms ? seating->again_ms : seating->deadline_ms;
+        at = !seating->is_asking && next < at ? next : at;
+        at = seating->probe_at_ms != 0 && seating->probe_at_ms < at ? seating->probe_at_ms : at;
+    }
+    return at;
+}
+
+static bool is_any_shard_moving(const struct seating *seating)
+{
+    const struct cluster_map *map = seating->control->ctx->view.map;
+    const struct cluster_keyspace *keyspace =
+        cluster_map_keyspace_by_name(map, cluster_name_bytes(&seating->keyspace));
+    for (size_t i = 0; keyspace != NULL && i < map->shard_count; i++) {
+        if (map->shards[i].keyspace == keyspace->id && cluster_shard_is_moving(&map->shards[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void seating_end_own_removal(struct control *control)
+{
+    if (control->ctx->failure != Q_EGONE ||
+        cluster_map_node(control->ctx->view.map, control->ctx->self) != NULL) {
+        return;
+    }
+    const struct list *all = &control->policy->seatings;
+    for (struct list *link = all->next; link != all; link = link->next) {
+        struct seating *seating = LIST_ITEM(link, struct seating, link);
+        if (seating->leaving != control->ctx->self) {
+            continue;
+        }
+        if (seating->done_version == 0 && is_any_shard_moving(seating)) {
+            finish(seating, Q_EUNAVAILABLE, "this node has left; other replicas are still moving");
+        } else {
+            finish(seating, Q_OK, "");
+        }
+        return;
+    }
+}
+
+void seating_stop(struct control *control)
+{
+    struct list *link = list_first(&control->policy->seatings);
+    while (link != NULL) {
+        finish(LIST_ITEM(link, struct seating, link), Q_EUNAVAILABLE, "this node stops");
+        link = list_first(&control->policy->seatings);
+    }
+}
+
+/* ---- for others ---- */
+
+void node_seat(struct control *control, struct seating *seating)
+{
+    Q_CHECK(seating->done != NULL && seating->control == NULL &&
+            seating->shard_count <= SEATING_SHARDS_MAX);
+    control->ctx->now_ms = control->ctx->env->monotonic_ms(control->ctx->env->context);
+    seating->control = control;
+    seating->began_ms = control->ctx->now_ms;
+    seating->named_at_ms = seating->named_at_ms != 0 ? seating->named_at_ms : seating->began_ms;
+    seating->is_planned = seating->plan == NULL;
+    seating->known_count = read_targets(seating, seating->known);
+    seating->are_gone = false;
+    (void)snprintf(seating->text, sizeof seating->text,
+                   "it is not known yet which nodes are alive");
+    seating->deadline_ms = control->ctx->now_ms + seating->timeout_ms;
+    seating->again_ms = control->ctx->now_ms + SOON_MS;
+    seating->map_version = 0;
+    seating->done_version = 0;
+    seating->is_asking = false;
+    seating->has_resharded = false;
+    seating->change = (struct map_change){.result = Q_OK};
+    memset(seating->has_told, 0, sizeof seating->has_told);
+    list_append(&control->policy->seatings, &seating->link);
+}
+
+void node_seat_cancel(struct seating *seating)
+{
+    if (seating->control != NULL) {
+        router_change_map_cancel(seating->control->router, &seating->change);
+        list_remove(&seating->link);
+        seating->control = NULL;
+    }
+}
+
+bool node_seats_of(const struct node_context *ctx,
+                   struct bytes keyspace,
+                   uint16_t shard,
+                   struct cluster_members *out_members)
+{
+    const struct cluster_map *map = node_map(ctx);
+    const struct cluster_keyspace *found =
+        map != NULL ? cluster_map_keyspace_by_name(map, keyspace) : NULL;
+    for (size_t i = 0; found != NULL && i < map->shard_count; i++) {
+        if (map->shards[i].keyspace == found->id && map->shards[i].index == shard) {
+            *out_members = map->shards[i].target;
+            return true;
+        }
+    }
+    return false;
+}

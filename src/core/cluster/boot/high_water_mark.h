@@ -1,0 +1,57 @@
+/* A peer's high-water mark: the highest term and log index that it has acknowledged to this node.
+ *
+ * A data directory that is restored from an old backup has forgotten votes and acknowledged
+ * entries, which breaks Raft. Checksums cannot detect that, because the directory is consistent.
+ * Only its peers know better (docs/decisions/0013).
+ *
+ * So each node keeps every peer's highest promise in memory, separately for the peer's current
+ * process and for its earlier ones. A starting process asks for the latter (rollback_check.h).
+ *
+ * Pure. One struct witness per peer, zeroed = nothing heard.
+ */
+#ifndef Q_CORE_CLUSTER_BOOT_HIGH_WATER_MARK_H
+#define Q_CORE_CLUSTER_BOOT_HIGH_WATER_MARK_H
+
+#include "core/raft/message.h"
+
+/* An incarnation names a process by its data directory: the number of starts in the upper 32 bits,
+ * random bits below. Later starts are larger; two starts from copies of one directory may have the
+ * same number, but not the same bits. */
+uint64_t incarnation_after(uint64_t before, uint64_t random);
+
+static inline uint64_t incarnation_count(uint64_t incarnation)
+{
+    return incarnation >> 32;
+}
+
+/* Durable at whoever made it: it is in `term` or a later one, and as long as it is in that term its
+ * log reaches `index`. */
+struct witness_promise {
+    raft_term term;
+    raft_index index;
+};
+
+struct witness {
+    uint64_t incarnation; /* Newest heard from; 0 = none. */
+    struct witness_promise promise;
+    uint64_t earlier_incarnation; /* Newest but that one; 0 = none. */
+    struct witness_promise earlier;
+};
+
+/* What is remembered of processes other than the asking one. All zero: nothing. */
+struct testimony {
+    uint64_t incarnation; /* The newest of them. */
+    struct witness_promise promise;
+};
+
+/* Something came from this incarnation. Earlier ones than the newest change nothing. */
+void witness_meet(struct witness *witness, uint64_t incarnation);
+/* The newest incarnation made this promise. */
+void witness_hear(struct witness *witness, struct witness_promise promise);
+struct testimony witness_testify(const struct witness *witness, uint64_t asker);
+
+/* What a message promises of its sender's disk. False when it promises nothing: most replies leave
+ * before the term they carry is durable. */
+bool witness_promise_of(const struct raft_message *message, struct witness_promise *out_promise);
+
+#endif

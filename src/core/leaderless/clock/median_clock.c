@@ -1,0 +1,423 @@
+#include "core/leaderless/clock/median_clock.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "base/limits.h"
+#include "base/mark.h"
+
+/* An announcement is STEPPING_BIT | time << 1 | SET_BIT. Only a set clock steps, so beside
+ * STEPPING_BIT the lowest bit says instead that the step is durable. */
+#define STEPPING_BIT (UINT64_C(1) << 63)
+#define SET_BIT      UINT64_C(1)
+
+#define SAMPLE_AGE_MS_MAX 5000
+/* A sample hides earlier times only this long, because a restarted peer may have gone back. */
+#define OVERTAKING_MS 1000
+/* A smaller difference from the median may be only the delay of messages. */
+#define TOLERANCE_MS 20
+/* The most latency that is allowed for; with TOLERANCE_MS below half of ORIGIN_CLOCK_DRIFT_MS. */
+#define LATENCY_MS_MAX 200
+/* The most elapsed time that one adjustment accounts for. */
+#define ELAPSED_MS_MAX 1000
+#define SLEW_PER_MILLE 5
+#define LISTEN_MS      2000
+/* The downtime that a node may add to a step which it asks its peers to follow. */
+#define RESTART_MS_MAX 600000
+#define LEAD_UNIT_MS   1000
+/* Between two polls of the wall clocks while no majority confirms a change. */
+#define POLL_MS 1000
+/* Between two records that reserve no new timestamps. */
+#define SAVE_MS 1000
+
+/* The phases that may follow each phase, a bit each. */
+static const unsigned TRANSITIONS[] = {
+    [MEDIAN_IDLE] = 1U << MEDIAN_LISTENING,
+    [MEDIAN_LISTENING] = 1U << MEDIAN_FOLLOWING,
+    [MEDIAN_FOLLOWING] = 1U << MEDIAN_STEPPING,
+    [MEDIAN_STEPPING] = 1U << MEDIAN_STEPPING | 1U << MEDIAN_FOLLOWING,
+};
+
+struct offsets {
+    size_t count;
+    int64_t ms[CLUSTER_NODES_MAX + 1]; /* Ascending. */
+};
+
+static void enter(struct median_clock *clock, enum median_phase phase)
+{
+    Q_CHECK((TRANSITIONS[clock->phase] >> phase & 1) != 0);
+    clock->phase = phase;
+}
+
+/* ---- samples ---- */
+
+static void add_offset(struct offsets *offsets, int64_t offset_ms)
+{
+    Q_CHECK(offsets->count <= CLUSTER_NODES_MAX);
+    size_t at = offsets->count++;
+    for (; at > 0 && offsets->ms[at - 1] > offset_ms; at--) {
+        offsets->ms[at] = offsets->ms[at - 1];
+    }
+    offsets->ms[at] = offset_ms;
+}
+
+/* Of an even number, the later of the middle two, so that both of two nodes choose the same. */
+static int64_t median(const struct offsets *offsets)
+{
+    return offsets->ms[offsets->count / 2];
+}
+
+/* A peer with a wrong wall clock may have started alone, and have taken its time from it. Of two
+ * nodes one must follow the other all the same, or they would refuse each other's writes. */
+static bool is_falseticker(const struct median_clock *clock,
+                           const struct median_view *view,
+                           const struct median_sample *sample)
+{
+    return sample->is_outvoted && sample->offset_ms > clock->offset_ms + ORIGIN_CLOCK_DRIFT_MS &&
+           (!sample->is_set || view->node_count > 2);
+}
+
+static struct offsets peer_offsets(const struct median_clock *clock,
+                                   const struct median_view *view,
+                                   bool with_estimates)
+{
+    struct offsets offsets = {.count = 0};
+    for (size_t i = 0; i < view->sample_count; i++) {
+        const struct median_sample *sample = &view->samples[i];
+        if (view->now_ms < sample->expires_at_ms && (sample->is_set || with_estimates) &&
+            !is_falseticker(clock, view, sample)) {
+            add_offset(&offsets, sample->offset_ms);
+        }
+    }
+    return offsets;
+}
+
+static uint64_t lead_of(const struct median_view *view, int64_t offset_ms)
+{
+    const int64_t over_ms = offset_ms - view->cluster_offset_ms + LEAD_UNIT_MS / 2;
+    return over_ms > 0 ? (uint64_t)over_ms / LEAD_UNIT_MS * LEAD_UNIT_MS : 0;
+}
+
+static int64_t target_offset(const struct median_clock *clock, const struct median_view *view)
+{
+    return view->cluster_offset_ms + (int64_t)clock->lead_ms;
+}
+
+/* ---- LISTENING ---- */
+
+/* A wall clock that was behind may have been corrected while the node was down. Its logged error is
+ * ignored if it now shows a possible time: a node that is behind catches up at once, but one that
+ * is ahead has to wait. */
+static int64_t offset_alone(const struct median_clock *clock,
+                            const struct median_view *view,
+                            int64_t least_ms)
+{
+    const int64_t plain_ms = view->wall_offset_ms + (int64_t)clock->lead_ms;
+    const bool was_behind = plain_ms + ORIGIN_CLOCK_RESERVE_MS_MAX < clock->offset_ms;
+    return was_behind && plain_ms >= least_ms ? plain_ms : clock->offset_ms;
+}
+
+/* Whether two nodes, and at least half of all, have estimated a time as late as this node's. A
+ * stale lead or a wrong ceiling in a minority of the logs must not move the others. */
+static bool is_supported(const struct median_clock *clock,
+                         const struct median_view *view,
+                         const struct offsets *estimates)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < estimates->count; i++) {
+        count += estimates->ms[i] >= clock->offset_ms - ORIGIN_CLOCK_DRIFT_MS;
+    }
+    return count > 1 && 2 * count >= view->node_count;
+}
+
+/* Adopts the median of the peers whose clocks are set, or else that of all estimates. */
+static void try_to_set(struct median_clock *clock,
+                       const struct median_view *view,
+                       struct median_effects *effects)
+{
+    const bool is_confirmed = view->is_cluster_confirmed;
+    if (is_confirmed && (clock->is_lead_recovered || clock->stamps.ceiling == 0)) {
+        clock->offset_ms = target_offset(clock, view);
+    }
+    const struct offsets set = peer_offsets(clock, view, false);
+    struct offsets all = peer_offsets(clock, view, true);
+    add_offset(&all, clock->offset_ms);
+    if (all.count < view->awaited_count && view->now_ms < clock->started_at_ms + LISTEN_MS) {
+        return;
+    }
+    /* The node cannot write before its logged ceiling, so it never starts far behind that. */
+    const int64_t least_ms = (int64_t)hlc_to_ms(clock->stamps.ceiling) -
+                             ORIGIN_CLOCK_RESERVE_MS_MAX - (int64_t)view->exact_now_ms;
+    const bool is_alone = all.count == 1 && !is_confirmed;
+    const int64_t median_ms =
+        is_alone ? offset_alone(clock, view, least_ms) : median(set.count > 0 ? &set : &all);
+    clock->offset_ms = median_ms > least_ms ? median_ms : least_ms;
+    clock->adjusted_at_ms = view->now_ms;
+    enter(clock, MEDIAN_FOLLOWING);
+    /* An unfinished step outlives a restart, unless the new time is so far past the logged one
+     * that it may come from a wrong wall clock. */
+    if (clock->saved.is_stepping && median_ms < least_ms + RESTART_MS_MAX) {
+        enter(clock, MEDIAN_STEPPING);
+    }
+    if (is_confirmed && set.count > 0) {
+        clock->lead_ms = lead_of(view, median_ms); /* The peers' lead may have changed. */
+    } else if (is_confirmed && lead_of(view, median_ms) > 0 && is_supported(clock, view, &all)) {
+        /* Nodes that start together may hear different estimates. This one cannot go back, so
+         * those that have chosen an earlier time must follow it. */
+        enter(clock, MEDIAN_STEPPING);
+        effects->announce_ms = median_clock_time(clock, view->exact_now_ms);
+    }
+}
+
+/* ---- FOLLOWING and STEPPING ---- */
+
+/* A majority is not enough: some of it may restart before they have logged the step. */
+static bool have_all_stepped(const struct median_clock *clock,
+                             const struct median_view *view,
+                             const struct offsets *all)
+{
+    for (size_t i = 0; i < view->sample_count; i++) {
+        if (view->now_ms < view->samples[i].expires_at_ms && view->samples[i].is_step_volatile) {
+            return false;
+        }
+    }
+    /* A node without replicas logs no ceiling, and refuses no writes. */
+    return all->count >= view->node_count &&
+           all->ms[0] > clock->offset_ms - ORIGIN_CLOCK_DRIFT_MS &&
+           (!view->has_replicas || median_clock_is_step_durable(clock));
+}
+
+static int64_t correction_ms(const struct median_clock *clock,
+                             const struct median_view *view,
+                             const struct offsets *all)
+{
+    const uint64_t since_ms = view->now_ms - clock->adjusted_at_ms;
+    const int64_t elapsed_ms = since_ms < ELAPSED_MS_MAX ? (int64_t)since_ms : ELAPSED_MS_MAX;
+    int64_t change_ms = median(all) - clock->offset_ms;
+    /* Of an even number, those that are behind may hear other nodes, and so never come forward. */
+    const int64_t lower_ms = all->ms[(all->count - 1) / 2] - clock->offset_ms;
+    if (change_ms < TOLERANCE_MS && lower_ms < -ORIGIN_CLOCK_DRIFT_MS / 2) {
+        change_ms = lower_ms;
+    }
+    /* Distant peers seem behind. If nodes waited for each other because of that, time would stop.
+     */
+    const int64_t latency_ms =
+        view->latency_ms < LATENCY_MS_MAX ? view->latency_ms : LATENCY_MS_MAX;
+    if (change_ms < TOLERANCE_MS && change_ms > -TOLERANCE_MS - latency_ms) {
+        /* A minority does not slew, because that could take it away from the majority. */
+        const bool is_majority = all->count > view->node_count / 2;
+        const int64_t slew_ms = is_majority ? elapsed_ms * SLEW_PER_MILLE / 1000 : 0;
+        return target_offset(clock, view) > clock->offset_ms ? slew_ms : -slew_ms;
+    }
+    /* Peers also seem behind while their messages wait in a queue. As long as they accept this
+     * node's writes, it does not fall behind a confirmed cluster time for them. */
+    if (view->is_cluster_confirmed && change_ms < 0 && change_ms > -ORIGIN_CLOCK_DRIFT_MS) {
+        const int64_t ahead_ms = clock->offset_ms - target_offset(clock, view);
+        change_ms = ahead_ms <= 0 ? 0 : change_ms < -ahead_ms ? -ahead_ms : change_ms;
+    }
+    return change_ms < -elapsed_ms ? -elapsed_ms : change_ms;
+}
+
+/* Steps, or changes the lead, once wall clocks that were sampled after that seemed due confirm it.
+ */
+static void follow_cluster_time(struct median_clock *clock,
+                                const struct median_view *view,
+                                uint64_t lead_ms,
+                                struct median_effects *effects)
+{
+    const bool is_behind = clock->offset_ms < view->cluster_offset_ms - LEAD_UNIT_MS / 2;
+    if (!view->is_cluster_confirmed || (!is_behind && lead_ms == clock->lead_ms)) {
+        clock->off_since_ms = 0;
+        return;
+    }
+    if (!view->is_cluster_reconfirmed) {
+        clock->off_since_ms = clock->off_since_ms != 0 ? clock->off_since_ms : view->now_ms;
+        const bool is_overdue = view->now_ms > clock->off_since_ms + POLL_MS;
+        effects->poll_since_ms = is_overdue ? view->now_ms - POLL_MS : clock->off_since_ms;
+        return;
+    }
+    clock->off_since_ms = 0;
+    if (is_behind) {
+        median_clock_step(clock, view->exact_now_ms, view->cluster_offset_ms, effects);
+    }
+    effects->has_new_lead = lead_ms != clock->lead_ms;
+    clock->lead_ms = lead_ms;
+}
+
+static void follow(struct median_clock *clock,
+                   const struct median_view *view,
+                   struct median_effects *effects)
+{
+    const uint64_t before_ms = median_clock_time(clock, clock->adjusted_at_ms);
+    for (size_t i = 0; i < view->sample_count; i++) {
+        const struct median_sample *sample = &view->samples[i];
+        if (sample->is_stepping && median_clock_is_behind(clock, sample, view->now_ms)) {
+            median_clock_step(clock, view->exact_now_ms, sample->offset_ms, effects);
+        }
+    }
+    struct offsets all = peer_offsets(clock, view, false);
+    add_offset(&all, clock->offset_ms);
+    if (clock->phase == MEDIAN_STEPPING && have_all_stepped(clock, view, &all)) {
+        enter(clock, MEDIAN_FOLLOWING);
+    }
+    clock->offset_ms += correction_ms(clock, view, &all);
+    clock->adjusted_at_ms = view->now_ms;
+    follow_cluster_time(clock, view, lead_of(view, median(&all)), effects);
+    Q_CHECK((int64_t)(median_clock_time(clock, view->now_ms) - before_ms) >= 0);
+}
+
+/* ---- the interface ---- */
+
+void median_clock_init(struct median_clock *clock,
+                       const struct median_record *record,
+                       bool has_lead)
+{
+    *clock = (struct median_clock){.phase = MEDIAN_IDLE};
+    if (record != NULL) {
+        clock->saved = *record;
+        clock->lead_ms = record->lead_ms;
+        clock->is_lead_recovered = has_lead;
+        clock->knows_stable = true; /* It is logged with the record. */
+    }
+    origin_clock_init(&clock->stamps, clock->saved.ceiling, ORIGIN_CLOCK_DRIFT_MS);
+}
+
+struct median_effects median_clock_adjust(struct median_clock *clock,
+                                          const struct median_view *view)
+{
+    struct median_effects effects = {0};
+    if (clock->phase == MEDIAN_IDLE) {
+        /* Peers rely on this estimate, so it ignores later changes of the wall clock. */
+        clock->offset_ms = view->wall_offset_ms - clock->saved.wall_error_ms;
+        clock->started_at_ms = view->now_ms;
+        enter(clock, MEDIAN_LISTENING);
+    }
+    if (median_clock_is_set(clock)) {
+        follow(clock, view, &effects);
+    } else if (view->is_cluster_settled) {
+        try_to_set(clock, view, &effects);
+    }
+    return effects;
+}
+
+void median_clock_step(struct median_clock *clock,
+                       uint64_t now_ms,
+                       int64_t offset_ms,
+                       struct median_effects *effects)
+{
+    Q_MARK(CLOCK_LEADERLESS_STEP);
+    Q_CHECK(offset_ms > clock->offset_ms);
+    enter(clock, MEDIAN_STEPPING);
+    effects->stepped_ms += offset_ms - clock->offset_ms;
+    clock->offset_ms = offset_ms;
+    clock->stepped_to_ms = median_clock_time(clock, now_ms);
+    if (clock->stepped_to_ms > effects->announce_ms) {
+        effects->announce_ms = clock->stepped_to_ms;
+    }
+}
+
+bool median_clock_stamp(struct median_clock *clock,
+                        uint64_t time_ms,
+                        hlc_time after,
+                        hlc_time *out_time)
+{
+    if (!median_clock_may_stamp(clock) ||
+        origin_clock_stamp(&clock->stamps, time_ms, after, out_time) != Q_OK) {
+        return false;
+    }
+    clock->first_stamp = clock->first_stamp != 0 ? clock->first_stamp : *out_time;
+    return true;
+}
+
+int64_t median_clock_earliest(const struct median_clock *clock, const struct median_view *view)
+{
+    const struct offsets peers = peer_offsets(clock, view, false);
+    return peers.count > 0 && median(&peers) < clock->offset_ms ? median(&peers) : clock->offset_ms;
+}
+
+uint64_t median_clock_announce(const struct median_clock *clock,
+                               uint64_t time_ms,
+                               bool tells_volatile)
+{
+    if (clock->phase != MEDIAN_STEPPING) {
+        return time_ms << 1 | (median_clock_is_set(clock) ? SET_BIT : 0);
+    }
+    const bool is_volatile = tells_volatile && !median_clock_is_step_durable(clock);
+    return STEPPING_BIT | time_ms << 1 | (is_volatile ? 0 : SET_BIT);
+}
+
+void median_sample_update(struct median_sample *sample, uint64_t announced, uint64_t now_ms)
+{
+    const uint64_t flags = announced & (STEPPING_BIT | SET_BIT);
+    const struct median_sample next = {
+        .offset_ms = (int64_t)((announced & ~STEPPING_BIT) >> 1) - (int64_t)now_ms,
+        .expires_at_ms = now_ms + SAMPLE_AGE_MS_MAX + 1,
+        .is_set = flags != 0,
+        .is_stepping = (flags & STEPPING_BIT) != 0,
+        .is_step_volatile = flags == STEPPING_BIT,
+    };
+    const int64_t age_ms = (int64_t)(next.expires_at_ms - sample->expires_at_ms);
+    const bool is_overtaken = sample->is_set && next.is_set && age_ms < OVERTAKING_MS &&
+                              next.offset_ms + age_ms < sample->offset_ms;
+    if (!is_overtaken) {
+        *sample = next;
+    }
+}
+
+bool median_clock_is_behind(const struct median_clock *clock,
+                            const struct median_sample *sample,
+                            uint64_t now_ms)
+{
+    return now_ms < sample->expires_at_ms && sample->is_set &&
+           sample->offset_ms > clock->offset_ms + ORIGIN_CLOCK_DRIFT_MS;
+}
+
+bool median_clock_is_step_durable(const struct median_clock *clock)
+{
+    return hlc_to_ms(clock->stamps.ceiling) >= clock->stepped_to_ms;
+}
+
+bool median_clock_must_save(const struct median_clock *clock,
+                            uint64_t now_ms,
+                            int64_t wall_offset_ms)
+{
+    const int64_t change_ms = wall_offset_ms - clock->offset_ms - clock->saved.wall_error_ms;
+    const bool is_current = change_ms < ORIGIN_CLOCK_DRIFT_MS &&
+                            change_ms > -ORIGIN_CLOCK_DRIFT_MS &&
+                            clock->saved.lead_ms == clock->lead_ms &&
+                            clock->saved.is_stepping == (clock->phase == MEDIAN_STEPPING);
+    return median_clock_is_set(clock) && !is_current && now_ms >= clock->saved_at_ms + SAVE_MS;
+}
+
+void median_clock_save(struct median_clock *clock, uint64_t now_ms, int64_t wall_offset_ms)
+{
+    Q_CHECK(median_clock_is_set(clock));
+    clock->saved_at_ms = now_ms;
+    clock->saved = (struct median_record){
+        .ceiling = clock->stamps.asked,
+        .wall_error_ms = wall_offset_ms - clock->offset_ms,
+        .lead_ms = clock->lead_ms,
+        .is_stepping = clock->phase == MEDIAN_STEPPING,
+    };
+}
+
+void median_clock_check(const struct median_clock *clock)
+{
+    const struct origin_clock *stamps = &clock->stamps;
+    Q_CHECK(clock->phase <= MEDIAN_STEPPING && clock->lead_ms % LEAD_UNIT_MS == 0);
+    /* Every reservation is logged, and a restart never lowers the ceiling. */
+    Q_CHECK(stamps->ceiling <= stamps->asked && stamps->asked == clock->saved.ceiling);
+    Q_CHECK(stamps->resume_ms <= hlc_to_ms(stamps->ceiling));
+    if (clock->first_stamp != 0) {
+        Q_CHECK(median_clock_may_stamp(clock));
+        Q_CHECK(hlc_to_ms(clock->first_stamp) >= stamps->resume_ms);
+        Q_CHECK(clock->first_stamp <= stamps->ceiling && clock->first_stamp <= stamps->hlc.last);
+    }
+    if (median_clock_is_set(clock)) {
+        /* A restarted node waits at most one reservation before it can write. */
+        const uint64_t time_ms = median_clock_time(clock, clock->adjusted_at_ms);
+        Q_CHECK(time_ms + ORIGIN_CLOCK_RESERVE_MS_MAX >= stamps->resume_ms);
+    } else {
+        Q_CHECK(clock->stepped_to_ms == 0 && clock->off_since_ms == 0);
+        Q_CHECK(stamps->ceiling == stamps->asked);
+    }
+}

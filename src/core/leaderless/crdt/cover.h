@@ -1,0 +1,60 @@
+/* Covers: the part of a SET or DEL that applies to writes which its replica has not received.
+ *
+ * DESIGN
+ *
+ * A SET or DEL of a merged value (crdt.h) names the cells that it removes. When the client has
+ * seen writes that no reachable replica has, their cells cannot be named. The write then carries a
+ * cover cell for each such origin: "what this origin wrote to the key in (from, until] is void".
+ * cells_merge applies covers to every cell that passes, so the order of arrival does not matter.
+ *
+ * A covered member, field or sibling becomes a tombstone under its own dot, and so still hides
+ * older writes of its name. A count is one running sum, of which only the part up to `until` is
+ * void. So each increment comes with a history cell: checkpoints (until, sum) that say what the sum
+ * was before the increments that are not stable yet. Only the origin writes and thins its history,
+ * so all replicas compute the same result. Where a checkpoint was dropped the next one is used: a
+ * removal is never ignored, but may take concurrent increments with it.
+ *
+ * A cover is dropped when its write is stable and the origin's history shows that the origin has
+ * applied it. Both kinds of cell need cluster version 2.
+ */
+#ifndef Q_CORE_LEADERLESS_CRDT_COVER_H
+#define Q_CORE_LEADERLESS_CRDT_COVER_H
+
+#include "core/leaderless/crdt/crdt.h"
+
+/* Checkpoints in a history. Each increment carries all of them, so there are few while the stable
+ * time advances, and more while a replica is unreachable, which is when covers are written. */
+#define COVER_CHECKPOINTS_FEW ((size_t)16)
+#define COVER_CHECKPOINTS_MAX ((size_t)256)
+#define COVER_CHECKPOINT_SIZE ((size_t)16)
+/* What cover_write or cover_write_history adds to a delta. */
+#define COVER_SIZE_MAX (34 * VECTOR_MAX + 25 + COVER_CHECKPOINT_SIZE * COVER_CHECKPOINTS_MAX)
+
+/* What a write has to cover and its replica lacks: of each origin in `wanted`, the writes after
+ * `had`. */
+struct cover_gap {
+    struct vector had;
+    struct vector wanted;
+};
+
+/* Ends the delta of the SET or DEL `dot` with its covers. `spares_siblings`: the write names the
+ * siblings that it replaces. */
+void cover_write(const struct cover_gap *gap,
+                 struct dot dot,
+                 bool spares_siblings,
+                 struct writer *w);
+/* Ends the delta that cells_add has made from `held`, the only content of `w`, with the history of
+ * its count: at most `checkpoints_max` checkpoints, 1 to COVER_CHECKPOINTS_MAX. */
+void cover_write_history(const struct cells *held,
+                         hlc_time stable,
+                         size_t checkpoints_max,
+                         struct writer *w);
+
+/* For cells_merge: voids what the covers of either side cover of `cell`. False when the cell is a
+ * cover that is no longer needed. */
+bool cover_apply(const struct cells *held,
+                 const struct cells *news,
+                 hlc_time stable,
+                 struct cell *cell);
+
+#endif

@@ -1,0 +1,40 @@
+/* The input of a replica's life cycle (replica_life.h): what its node knows at one moment.
+ *
+ * The rules depend on the cluster map, the failure detector and the log, which core cannot read. So
+ * the caller fills this struct for each event. Its pointers are borrowed for that call.
+ */
+#ifndef Q_CORE_LEADERLESS_LIFECYCLE_LIFE_VIEW_H
+#define Q_CORE_LEADERLESS_LIFECYCLE_LIFE_VIEW_H
+
+#include "core/cluster/map.h"
+#include "core/leaderless/leaderless.h"
+
+struct life_view {
+    const struct leaderless *core;
+    const struct cluster_shard *shard;
+    struct holders holders; /* With their liveness, the map's version and the stable time. */
+    hlc_time first_stamp;   /* This process's first timestamp; 0 = none yet. */
+
+    /* Needed only while the shard moves or the replica joins. Bit i is holders.members[i]. */
+    uint32_t lost;          /* Nodes that will never answer again. */
+    uint32_t wiped;         /* Of those, the ones whose directory the map records as lost. */
+    uint64_t wiped_version; /* The last map that recorded that of a present or leaving replica. */
+
+    bool gives_up_lost;     /* A shard whose replicas are all lost may restart empty. */
+    bool can_force_floor;   /* The cluster version allows a floor above the stable time. */
+    bool is_successor;      /* A reshard fills this replica, not its peers. */
+    bool is_proposing;      /* A PLACED is in flight, or was answered just now. */
+    bool is_vector_pending; /* A fetched vector or a floor is logged and not yet applied. */
+};
+
+static inline bool life_view_is_lost(const struct life_view *view, node_id id)
+{
+    return (view->lost >> holders_place(&view->holders, id) & 1) != 0;
+}
+
+static inline bool life_view_is_wiped(const struct life_view *view, node_id id)
+{
+    return (view->wiped >> holders_place(&view->holders, id) & 1) != 0;
+}
+
+#endif

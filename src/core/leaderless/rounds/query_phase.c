@@ -1,0 +1,71 @@
+#include "core/leaderless/rounds/query_phase.h"
+
+void past_round_begin(struct past_round *round,
+                      enum leaderless_level level,
+                      uint64_t patience_until_ms,
+                      uint64_t deadline_ms)
+{
+    *round = (struct past_round){
+        .level = level, .patience_until_ms = patience_until_ms, .deadline_ms = deadline_ms};
+}
+
+bool past_round_is_due(struct past_round *round, uint64_t now_ms)
+{
+    if (now_ms < round->due_at_ms) {
+        return false;
+    }
+    round->due_at_ms = now_ms + PAST_ROUND_RETRY_MS;
+    return true;
+}
+
+void past_round_want_values(struct past_round *round)
+{
+    if (!round->wants_values) {
+        round->wants_values = true;
+        round->due_at_ms = 0;
+    }
+}
+
+bool past_round_has(const struct past_round *round, node_id node)
+{
+    for (size_t i = 0; i < round->answered_count; i++) {
+        if (round->answered[i] == node) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void past_round_answered(struct past_round *round, const struct past_answer *answer)
+{
+    if (answer->map_version > round->map_version) {
+        round->map_version = answer->map_version;
+    }
+    if (answer->time > round->newest) {
+        round->newest = answer->time;
+    }
+    /* Without room it claims less, which is safe. */
+    (void)vector_merge(&round->seen, answer->applied);
+    if (!past_round_has(round, answer->node) && round->answered_count < REPLICAS_MAX) {
+        round->answered[round->answered_count++] = answer->node;
+    }
+}
+
+enum past_outcome past_round_judge(const struct past_round *round,
+                                   const struct holders *holders,
+                                   bool is_covered,
+                                   uint64_t now_ms)
+{
+    uint32_t places = 0;
+    for (size_t i = 0; i < holders->count; i++) {
+        places |= (uint32_t)past_round_has(round, holders->members[i].node) << i;
+    }
+    const bool is_map_old =
+        round->level >= LEADERLESS_QUORUM && round->map_version > holders->map_version;
+    if (is_map_old || !holders_suffice(holders, round->level, places)) {
+        return now_ms >= round->deadline_ms ? PAST_UNAVAILABLE : PAST_WAITS;
+    }
+    const bool is_answer_owed = (holders_live(holders) & ~places) != 0;
+    return is_covered || !is_answer_owed || now_ms >= round->patience_until_ms ? PAST_DONE
+                                                                               : PAST_WAITS;
+}

@@ -1,0 +1,71 @@
+/* The read that precedes a write: what its key holds, and what its stamp must be above.
+ *
+ * DESIGN
+ *
+ * A removal, a reset or a type check is computed from the coordinator's replica, and that
+ * replica may lack writes that the request must cover: those in the client's token and, at `quorum`
+ * and `all`, every write acknowledged at those levels. So the coordinator first asks the other
+ * replicas for the key, and merges their answers into its own.
+ *
+ * At `quorum` and `all` every write does so, and is stamped above the newest version of all
+ * answers. This is the first phase of ABD (Attiya, Bar-Noy and Dolev 1995; Lynch and Shvartsman
+ * 1997 for several writers), and makes the key a linearizable register whatever the clocks say.
+ * A purged deletion is in no answer, but it is stable, and every new stamp is above that.
+ *
+ *   WAITS ──> [as many answers as the level needs] ──> [they cover the token] ──> DONE
+ *     │                                                  no: DONE when no live replica owes an
+ *     └──> UNAVAILABLE at the deadline                   answer, or patience has run out
+ *
+ * Unlike a read (read_round.h) it chooses no version, writes nothing back, and does not fail for an
+ * uncovered token: causal writes stay available in a partition. What is still missing then travels
+ * with the write (cover.h).
+ */
+#ifndef Q_CORE_LEADERLESS_ROUNDS_QUERY_PHASE_H
+#define Q_CORE_LEADERLESS_ROUNDS_QUERY_PHASE_H
+
+#include "core/leaderless/holders.h"
+
+/* A question without an answer is asked again. */
+#define PAST_ROUND_RETRY_MS 50
+
+struct past_round {
+    enum leaderless_level level;
+    uint64_t patience_until_ms; /* Live replicas that the level does not need are waited for. */
+    uint64_t deadline_ms;
+    uint64_t map_version; /* Newest that was heard of. */
+    uint64_t due_at_ms;   /* When to ask the silent replicas again. */
+    bool wants_values;    /* Else versions are enough. */
+    hlc_time newest;      /* Of the key's versions in all answers. */
+    struct vector seen;   /* V of all answers together. */
+    size_t answered_count;
+    node_id answered[REPLICAS_MAX];
+};
+
+enum past_outcome { PAST_WAITS, PAST_DONE, PAST_UNAVAILABLE };
+
+struct past_answer {
+    node_id node;
+    uint64_t map_version;
+    const struct vector *applied; /* V, as of when the version was read. */
+    hlc_time time;                /* Of the key's version; 0 = there is none. */
+};
+
+/* The coordinator's own replica has to answer like the others. */
+void past_round_begin(struct past_round *round,
+                      enum leaderless_level level,
+                      uint64_t patience_until_ms,
+                      uint64_t deadline_ms);
+/* True when every live replica that has not answered is to be asked now. */
+bool past_round_is_due(struct past_round *round, uint64_t now_ms);
+/* An answer had an unknown version: the remaining replicas are asked for the value too. */
+void past_round_want_values(struct past_round *round);
+bool past_round_has(const struct past_round *round, node_id node);
+/* The coordinator has merged what that replica held, as far as the write does not replace it. */
+void past_round_answered(struct past_round *round, const struct past_answer *answer);
+/* `is_covered`: the coordinator's V and `seen` together cover the client's token. */
+enum past_outcome past_round_judge(const struct past_round *round,
+                                   const struct holders *holders,
+                                   bool is_covered,
+                                   uint64_t now_ms);
+
+#endif

@@ -1,0 +1,59 @@
+#include "db/machine/layers/pinned_engine.h"
+
+#include "base/check.h"
+#include "base/os/heap.h"
+
+struct pinned {
+    struct engine engine;
+    struct engine_ops ops; /* Values and iterators are those of `below`. */
+    struct engine *below;
+    struct engine_snapshot *snapshot; /* Owned. */
+    bool has_changed;
+};
+
+static struct engine_iterator *iterator_new(struct engine *engine,
+                                            struct engine_snapshot *snapshot,
+                                            struct bytes from,
+                                            struct bytes to)
+{
+    const struct pinned *pinned = (struct pinned *)engine;
+    Q_CHECK(snapshot == NULL);
+    return pinned->below->ops->iterator_new(pinned->below, pinned->snapshot, from, to);
+}
+
+static int get(struct engine *engine, struct bytes key, struct engine_value *out_value)
+{
+    const struct pinned *pinned = (struct pinned *)engine;
+    return engine_get_at(pinned->below, pinned->has_changed ? pinned->snapshot : NULL, key,
+                         out_value);
+}
+
+static void close_pinned(struct engine *engine)
+{
+    struct pinned *pinned = (struct pinned *)engine;
+    pinned->below->ops->snapshot_free(pinned->below, pinned->snapshot);
+    heap_free(pinned);
+}
+
+struct engine *pinned_new(struct engine *below)
+{
+    struct pinned *pinned = heap_alloc(sizeof *pinned);
+    pinned->ops = (struct engine_ops){.get = get,
+                                      .value_release = below->ops->value_release,
+                                      .iterator_new = iterator_new,
+                                      .iterator_next = below->ops->iterator_next,
+                                      .iterator_key = below->ops->iterator_key,
+                                      .iterator_value = below->ops->iterator_value,
+                                      .iterator_error = below->ops->iterator_error,
+                                      .iterator_free = below->ops->iterator_free,
+                                      .close = close_pinned};
+    pinned->engine.ops = &pinned->ops;
+    pinned->below = below;
+    pinned->snapshot = below->ops->snapshot_new(below);
+    return &pinned->engine;
+}
+
+void pinned_note_change(struct engine *engine)
+{
+    ((struct pinned *)engine)->has_changed = true;
+}

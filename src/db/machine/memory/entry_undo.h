@@ -1,0 +1,14 @@
+/* Undoes a log entry whose command has to wait for memory, so that it can be applied again. */
+#ifndef Q_DB_MACHINE_MEMORY_ENTRY_UNDO_H
+#define Q_DB_MACHINE_MEMORY_ENTRY_UNDO_H
+
+#include "db/machine/machine.h"
+
+/* As machine_apply, with the shard's claim in the memory ledger. METER_WAITS: the machine is as it
+ * was before the entry, and its batch must be committed before the next attempt. */
+int machine_try_apply(struct machine *machine,
+                      raft_index index,
+                      const struct raft_entry *entry,
+                      struct buf *reply);
+
+#endif

@@ -1,0 +1,227 @@
+#include "db/machine/memory/long_entry.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "base/mark.h"
+#include "base/os/fiber.h"
+#include "base/os/heap.h"
+#include "base/os/pages.h"
+#include "db/collection/rows.h"
+#include "db/machine/memory/entry_undo.h"
+#include "db/machine/notify.h"
+
+/* A slice spills this much, or this part of the limit. */
+#define SLICE_BYTES ((uint64_t)4 * 1024 * 1024)
+#define SLICE_PART  8
+/* An entry yields its grant only while it holds at most this part of the limit. */
+#define YIELDING_PART 4
+
+#define ARGS_SIZE (REQUEST_ARGS_MAX * sizeof(struct bytes))
+
+struct long_entry {
+    struct fiber *fiber;
+    bool (*is_stalled)(void *context);
+    void *context;
+    struct notifications *notifications;
+    struct bytes *args;
+    struct machine *machine; /* NULL = no entry is under way. */
+    struct machine aside;    /* Only the fields that `exchange` names. */
+    struct raft_entry entry;
+    struct buf payload; /* Of `entry`: the log may drop its own copy. */
+    struct buf reply;
+    uint64_t slice_bytes;
+    int result;
+    bool is_cancelled;
+};
+
+#define EXCHANGE(type, field)                                                                      \
+    do {                                                                                           \
+        type held = run->machine->field;                                                           \
+        run->machine->field = run->aside.field;                                                    \
+        run->aside.field = held;                                                                   \
+    } while (0)
+
+/* Exchanges all that an entry changes before its command has ended, or that a read overwrites. */
+static void exchange(struct long_entry *run)
+{
+    EXCHANGE(struct shard_meta, meta);
+    EXCHANGE(struct overlay, overlay);
+    EXCHANGE(struct buf, value);
+    EXCHANGE(struct meter, meter);
+    EXCHANGE(struct notifications *, notifications);
+    EXCHANGE(struct bytes *, args);
+    EXCHANGE(struct met_key, met_key);
+    EXCHANGE(hlc_time, met_hlc);
+    EXCHANGE(int, failure);
+    EXCHANGE(bool, overlay_has_ids);
+    EXCHANGE(bool, overlay_has_expiry);
+    EXCHANGE(bool, past_has_grown);
+    EXCHANGE(bool, is_applying);
+    EXCHANGE(bool, follows_version_3);
+    EXCHANGE(bool, follows_version_4);
+}
+
+/* The fiber outlives its entries, most of which are too small to pay for a new stack. */
+static void serve(void *context)
+{
+    struct long_entry *run = context;
+    while (run->machine != NULL) {
+        run->result = machine_try_apply(run->machine, run->machine->meta.applied_index + 1,
+                                        &run->entry, &run->reply);
+        run->machine = NULL;
+        fiber_yield(run->fiber);
+    }
+}
+
+struct long_entry *long_entry_new(bool (*is_stalled)(void *context), void *context)
+{
+    struct long_entry *run = heap_alloc(sizeof *run);
+    run->fiber = fiber_new(serve, run);
+    run->is_stalled = is_stalled;
+    run->context = context;
+    run->notifications = notifications_new();
+    run->args = pages_new(ARGS_SIZE);
+    return run;
+}
+
+void long_entry_free(struct long_entry *run)
+{
+    if (run != NULL) {
+        Q_CHECK(run->machine == NULL);
+        (void)fiber_resume(run->fiber); /* Without an entry it returns. */
+        fiber_free(run->fiber);
+        notifications_free(run->notifications);
+        pages_free(run->args, ARGS_SIZE);
+        heap_free(run);
+    }
+}
+
+static void begin(struct long_entry *run, struct machine *machine, const struct raft_entry *entry)
+{
+    run->machine = machine;
+    machine->meter.long_entry = run;
+    run->aside = (struct machine){.meta = machine->meta,
+                                  .meter = machine->meter,
+                                  .notifications = machine->notifications,
+                                  .args = machine->args};
+    buf_append(&run->payload, entry->payload);
+    run->entry = *entry;
+    run->entry.payload = buf_bytes(&run->payload);
+    run->is_cancelled = false;
+    machine->notifications = run->notifications;
+    machine->args = run->args;
+}
+
+static void end(struct long_entry *run, struct machine *machine)
+{
+    machine->meter.long_entry = NULL;
+    machine->args = run->aside.args;
+    overlay_deinit(&run->aside.overlay);
+    buf_deinit(&run->aside.value);
+    buf_deinit(&run->payload);
+    buf_deinit(&run->reply);
+}
+
+int long_entry_apply(struct long_entry *run,
+                     struct machine *machine,
+                     const struct raft_entry *entry,
+                     struct buf *reply)
+{
+    Q_CHECK(machine->overlay.operation_count == 0);
+    if (run->machine == NULL) {
+        begin(run, machine, entry);
+    }
+    Q_CHECK(run->machine == machine && run->entry.hlc == entry->hlc);
+    run->slice_bytes = 0;
+    (void)fiber_resume(run->fiber); /* It only returns in long_entry_free. */
+    if (run->machine != NULL) {
+        return Q_EAGAIN;
+    }
+    buf_append(reply, buf_bytes(&run->reply));
+    end(run, machine);
+    return run->result;
+}
+
+const struct machine *long_entry_machine(const struct long_entry *run)
+{
+    return run->machine;
+}
+
+uint64_t long_entry_expired_count(const struct long_entry *run)
+{
+    return run != NULL ? notifications_expired_count(run->notifications) : 0;
+}
+
+struct page_range long_entry_pages(const struct machine *machine,
+                                   uint8_t rooms[2][STORAGE_KEY_PAGE_SIZE])
+{
+    if (machine->meter.long_entry == NULL) {
+        return (struct page_range){0};
+    }
+    const uint64_t id = machine->meta.layout.last_id + 1;
+    return (struct page_range){storage_key_page(rooms[0], machine->group, id, 0),
+                               storage_key_page(rooms[1], machine->group, id, UINT64_MAX)};
+}
+
+static void suspend(struct long_entry *run)
+{
+    Q_MARK(ENTRY_SUSPENDED);
+    exchange(run);
+    fiber_yield(run->fiber);
+    exchange(run);
+}
+
+int long_entry_pause(struct long_entry *run, size_t size)
+{
+    const uint64_t limit = run->machine->meter.shared_limit;
+    run->slice_bytes += size;
+    if (run->slice_bytes > min_nonzero(SLICE_BYTES, limit / SLICE_PART) ||
+        run->is_stalled(run->context)) {
+        suspend(run);
+    }
+    return run->is_cancelled ? Q_EUNAVAILABLE : Q_OK;
+}
+
+/* Each spill adds files to level 0, and the compaction needs memory for every one of them. An entry
+ * that still holds its sorted input keeps its grant; that input bounds what it writes. */
+int long_entry_yield_grant(struct long_entry *run)
+{
+    const struct meter *meter = &run->machine->meter;
+    const ledger_claim_id claim = meter->claim;
+    struct memory_ledger *ledger = meter_ledger(meter->node);
+    if (ledger != NULL && claim != 0 && !run->is_cancelled &&
+        meter_used(run->machine) <= meter->limit / YIELDING_PART) {
+        const uint64_t granted = ledger_room(ledger, claim);
+        const bool has_yielded = ledger_yield(ledger, claim);
+        while (has_yielded && !run->is_cancelled && !ledger_reserve(ledger, claim, granted, 0)) {
+            suspend(run);
+        }
+    }
+    return run->is_cancelled ? Q_EUNAVAILABLE : Q_OK;
+}
+
+void long_entry_cancel(struct long_entry *run)
+{
+    struct machine *machine = run->machine;
+    run->is_cancelled = true;
+    (void)fiber_resume(run->fiber); /* It only returns in long_entry_free. */
+    Q_CHECK(run->machine == NULL);
+    (void)notifications_take(machine); /* They are discarded. */
+    end(run, machine);
+}
+
+int machine_recover(struct machine *machine,
+                    struct engine *engine,
+                    group_id group,
+                    struct machine_shared *shared)
+{
+    int err = machine_init_with(machine, engine, group, shared);
+    if (err != Q_OK) {
+        return err;
+    }
+    err = collection_recover_spill(machine);
+    if (err != Q_OK) {
+        machine_deinit(machine);
+    }
+    return err;
+}

@@ -1,0 +1,690 @@
+/* What a shard's log does to which keys it has: slot_ownership.h has the design. */
+#include "base/check.h"
+#include "base/err.h"
+#include "base/mark.h"
+#include "base/os/heap.h"
+#include "core/cluster/slot.h"
+#include "core/hlc/hlc.h"
+#include "db/collection/rows.h"
+#include "db/cross_shard/locks.h"
+#include "db/machine/migration/copy_format.h"
+#include "db/machine/migration/staging.h"
+#include "db/transaction.h"
+
+/* What one entry deletes, and looks at for it, of keys that have gone. */
+#define CLEAN_MAX        1024
+#define CLEAN_VISITS_MAX ((size_t)8192)
+#define CLEAN_SIZE_MAX   ((size_t)1024 * 1024)
+
+/* ---- stored ---- */
+
+int handover_load(struct machine *machine)
+{
+    struct storage_key key;
+    storage_key_handover(&key, machine->group);
+    struct engine_value value;
+    const int err = engine_get(machine->engine, storage_key_bytes(&key), &value);
+    if (err != Q_OK) {
+        return err == Q_ENOTFOUND ? Q_OK : err;
+    }
+    struct reader r = reader_of(value.bytes);
+    struct handover loaded = {.index = read_u16(&r), .passed = read_u16(&r)};
+    loaded.frozen = read_u16(&r);
+    loaded.cleaned = read_u64(&r);
+    const struct bytes plan = read_sized(&r);
+    loaded.tables = r.failed ? NULL : handover_tables_take(machine->tables, plan);
+    const size_t shards = loaded.tables != NULL ? loaded.tables->before.shard_count : 0;
+    loaded.received = heap_alloc((shards + 1) * sizeof *loaded.received);
+    const size_t count = read_u16(&r);
+    for (size_t i = 0; i < count && !r.failed; i++) {
+        const uint16_t giver = read_u16(&r);
+        const uint16_t end = read_u16(&r);
+        r.failed = r.failed || giver >= shards;
+        if (!r.failed) {
+            loaded.received[giver] = end;
+        }
+    }
+    const bool is_sound = reader_is_done(&r) && loaded.tables != NULL;
+    engine_value_release(machine->engine, &value);
+    if (!is_sound) {
+        handover_deinit(&loaded);
+        return Q_ECORRUPT;
+    }
+    machine->handover = loaded;
+    return Q_OK;
+}
+
+static void store(struct machine *machine)
+{
+    const struct handover *handover = &machine->handover;
+    struct buf *row = &machine->value;
+    buf_clear(row);
+    buf_append_uint(row, handover->index, 2);
+    buf_append_uint(row, handover->passed, 2);
+    buf_append_uint(row, handover->frozen, 2);
+    buf_append_uint(row, handover->cleaned, 8);
+    const struct bytes plan = buf_bytes(&handover->tables->plan);
+    buf_append_sized(row, plan);
+    const size_t shards = handover->tables->before.shard_count;
+    size_t count = 0;
+    for (size_t i = 0; i < shards; i++) {
+        count += handover->received[i] > 0;
+    }
+    buf_append_uint(row, count, 2);
+    for (size_t i = 0; i < shards; i++) {
+        if (handover->received[i] > 0) {
+            buf_append_uint(row, i, 2);
+            buf_append_uint(row, handover->received[i], 2);
+        }
+    }
+    struct storage_key key;
+    storage_key_handover(&key, machine->group);
+    overlay_put(&machine->overlay, storage_key_bytes(&key), buf_bytes(row));
+}
+
+/* ---- who may be asked ---- */
+
+/* It is this shard's, and not on its way to another one. */
+static bool key_is_usable(void *context, struct bytes key)
+{
+    const struct handover *handover = context;
+    const struct handover_tables *tables = handover->tables;
+    const bool is_on_its_way = slot_of_key(key) < handover->frozen &&
+                               placement_index_of_key(&tables->before, key) == handover->index &&
+                               placement_index_of_key(&tables->after, key) != handover->index;
+    return handover_has(handover, key) && !is_on_its_way;
+}
+
+bool handover_may_change(const struct machine *machine, struct bytes key)
+{
+    struct handover handover = machine->handover;
+    return handover.tables == NULL || key_is_usable(&handover, key);
+}
+
+/* Only where slots are what places keys a shard has all of a slot, or nothing. */
+static bool slot_is_usable(const struct handover *handover, uint64_t slot)
+{
+    return !handover->tables->has_whole_slots || slot >= SLOT_COUNT ||
+           handover_run_end(handover, (uint16_t)slot) > slot;
+}
+
+static bool is_usable(const struct machine *machine, const struct request *request)
+{
+    struct handover handover = machine->handover;
+    if (request->op == OP_SCAN) {
+        return slot_is_usable(&handover, (uint64_t)request->a >> KEY_PLACE_HASH_BITS);
+    }
+    if (request->op == OP_SLOT_COUNT || request->op == OP_SLOT_KEYS) {
+        return slot_is_usable(&handover, (uint64_t)request->a);
+    }
+    return request_all_keys(request, machine->args + request->arg_count,
+                            REQUEST_ARGS_MAX - request->arg_count, key_is_usable, &handover);
+}
+
+bool machine_has_keys(const struct machine *machine,
+                      const struct request *request,
+                      struct buf *reply)
+{
+    if (machine->handover.tables == NULL || is_usable(machine, request)) {
+        return true;
+    }
+    Q_MARK(HANDOVER_ELSEWHERE);
+    reply_elsewhere(reply, (struct reply_elsewhere){.job = handover_job(&machine->handover),
+                                                    .passed = machine->handover.passed});
+    return false;
+}
+
+/* ---- entries ---- */
+
+/* The shard takes part in the reshard of that plan from now on. False, and replied, when it cannot:
+ * the one before is not over here, or the plan is older than what is known. */
+static bool take_part(struct machine *machine, struct bytes plan, uint16_t index, struct buf *reply)
+{
+    struct handover *handover = &machine->handover;
+    struct reader r = reader_of(plan);
+    const uint64_t job = read_u64(&r);
+    if (job != 0 && job == handover_job(handover)) {
+        return true;
+    }
+    struct handover_tables *tables =
+        job > handover_job(handover) ? handover_tables_take(machine->tables, plan) : NULL;
+    if (tables == NULL || (!handover_is_done(handover) && !handover_is_untouched(handover)) ||
+        (index >= tables->before.shard_count && index >= tables->after.shard_count)) {
+        handover_tables_release(tables);
+        reply_error(reply, "STALE", "this is no part of the reshard that is known here");
+        return false;
+    }
+    handover_deinit(handover);
+    handover->tables = tables;
+    handover->index = index;
+    handover->received = heap_alloc(tables->before.shard_count * sizeof *handover->received);
+    store(machine);
+    return true;
+}
+
+/* As value_read_stored for the iterator's row, without a second read of the engine. */
+static int read_walked(struct machine *machine,
+                       const struct engine_iterator *iterator,
+                       struct bytes key,
+                       struct value *out_value)
+{
+    const struct engine_ops *ops = machine->engine->ops;
+    struct reader r = reader_of(ops->iterator_value(iterator));
+    struct value_header header;
+    struct bytes newer;
+    value_header_read(&r, &header);
+    if (r.failed ||
+        overlay_get(&machine->overlay, ops->iterator_key(iterator), &newer) != OVERLAY_UNKNOWN) {
+        return value_read_stored(machine, key, out_value);
+    }
+    *out_value = (struct value){.exists = true,
+                                .type = header.type,
+                                .hlc = header.hlc,
+                                .expires_ms = header.expires_ms,
+                                .field_times = header.field_times,
+                                .contents = bytes_of(r.at, reader_left(&r))};
+    return Q_OK;
+}
+
+/* Deletes keys that have gone, from `cleaned` on. The engine holds the rows of all earlier entries
+ * (machine_apply). Entries before cluster version 4 are not bounded, and must stay so. */
+static int clean(struct machine *machine, int64_t flags)
+{
+    const bool is_bounded = (flags & HANDOVER_BOUNDED) != 0;
+    const unsigned halvings = clean_halvings_of(flags);
+    struct handover *handover = &machine->handover;
+    const uint64_t end = (uint64_t)handover->passed << KEY_PLACE_HASH_BITS;
+    if (is_bounded && handover->cleaned < end) {
+        const uint16_t slot = (uint16_t)(handover->cleaned >> KEY_PLACE_HASH_BITS);
+        const uint64_t next = (uint64_t)handover_next_leaving(handover, slot)
+                              << KEY_PLACE_HASH_BITS;
+        if (next > handover->cleaned) {
+            handover->cleaned = next < end ? next : end;
+        }
+    }
+    if (handover->cleaned >= end) {
+        return Q_OK;
+    }
+    struct storage_key from;
+    struct storage_key to;
+    storage_key_at_place(&from, machine->group, handover->cleaned);
+    storage_key_space(&to, machine->group, SPACE_ELEMENT);
+    const struct engine_ops *ops = machine->engine->ops;
+    struct engine_iterator *iterator =
+        ops->iterator_new(machine->engine, NULL, storage_key_bytes(&from), storage_key_bytes(&to));
+    const size_t most = machine_step_limit(machine, CLEAN_MAX >> halvings);
+    size_t removed = 0;
+    size_t size = 0;
+    size_t visited = 0;
+    uint64_t place = 0;
+    uint64_t last_place = KEY_PLACE_END;
+    int err = Q_OK;
+    handover->cleaned = end;
+    while (err == Q_OK && ops->iterator_next(iterator)) {
+        struct bytes key;
+        const bool is_key = storage_key_split(ops->iterator_key(iterator), &place, &key);
+        if (!is_key || place >= end) {
+            break;
+        }
+        /* Keys of one place go together, or the next entry could begin with them for ever. */
+        if ((removed >= most || visited >= CLEAN_VISITS_MAX >> halvings ||
+             size >= CLEAN_SIZE_MAX >> halvings) &&
+            place != last_place) {
+            Q_MARK(HANDOVER_CLEANS_LATER);
+            handover->cleaned = place;
+            break;
+        }
+        visited++;
+        size += is_bounded ? ops->iterator_value(iterator).size : 0;
+        last_place = place;
+        if (!handover_has_gone(handover, key)) {
+            continue;
+        }
+        struct value value;
+        err = read_walked(machine, iterator, key, &value);
+        if (err == Q_OK && value.exists) {
+            err = key_remove(machine, key, &value);
+            removed++;
+        }
+        value_release(machine, &value);
+    }
+    err = err == Q_OK ? ops->iterator_error(iterator) : err;
+    ops->iterator_free(iterator);
+    return err;
+}
+
+int handover_clean(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    reply_status(reply, "OK");
+    if (machine->handover.tables == NULL) {
+        return Q_OK;
+    }
+    const int err = clean(machine, request->b | HANDOVER_BOUNDED);
+    store(machine);
+    return err;
+}
+
+int handover_pass(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    struct handover *handover = &machine->handover;
+    const uint64_t passed = (uint64_t)request->b & 0xffff;
+    const uint64_t frozen = (uint64_t)request->b >> 16 & 0xffff;
+    const bool settles = (request->b & HANDOVER_SETTLE) != 0;
+    if (request->arg_count != 1 || passed > frozen || frozen > SLOT_COUNT || request->a < 0 ||
+        request->a >= CLUSTER_SHARDS_MAX) {
+        reply_error(reply, "ERR", "malformed slot migration request");
+        return Q_OK;
+    }
+    if (!take_part(machine, request->args[0], (uint16_t)request->a, reply)) {
+        return Q_OK;
+    }
+    if (handover->frozen == 0 && frozen > 0 && !settles) {
+        /* Nothing is frozen until all request ids can be found by slot: the leader asks again. */
+        bool is_unpacked = false;
+        const int err = id_store_unpack(machine, &is_unpacked);
+        if (err != Q_OK || !is_unpacked) {
+            reply_status(reply, "OK");
+            return err;
+        }
+    }
+    if (settles && !staging_discard_all(machine)) {
+        reply_status(reply, "OK"); /* The leader asks again. */
+        return Q_OK;
+    }
+    /* Who led before may have gone further already. */
+    handover->passed = passed > handover->passed ? (uint16_t)passed : handover->passed;
+    handover->frozen = frozen > handover->frozen ? (uint16_t)frozen : handover->frozen;
+    if ((request->b & HANDOVER_KEEPS_FROZEN) != 0 && handover->frozen > handover->passed) {
+        staging_keep_frozen(machine);
+    }
+    for (size_t i = 0; settles && i < handover->tables->before.shard_count; i++) {
+        handover->received[i] = SLOT_COUNT;
+    }
+    const int err = clean(machine, request->b);
+    store(machine);
+    reply_status(reply, "OK");
+    return err;
+}
+
+/* Ids are local to a shard, so a collection gets a new one, or that of an earlier try. */
+static void take_tree(struct machine *machine,
+                      struct bytes key,
+                      const struct value_header *header,
+                      struct bytes contents,
+                      const struct value *old)
+{
+    machine->meta.layout.is_on = true;
+    uint64_t id = old->exists ? collection_id(old->contents) : 0;
+    if (id == 0 && collection_id(contents) != 0) {
+        id = ++machine->meta.layout.last_id;
+    }
+    struct buf *row = &machine->value;
+    buf_clear(row);
+    collection_change_id(contents, id, row);
+    (void)key_row_put(machine, key, header, buf_bytes(row));
+}
+
+/* A row of a key: counted as if it had been written here. */
+static int take_key(struct machine *machine, struct bytes storage_key, struct bytes value)
+{
+    uint64_t place = 0;
+    struct bytes key;
+    struct reader r = reader_of(value);
+    struct value_header header;
+    value_header_read(&r, &header);
+    if (r.failed || !storage_key_split(storage_key, &place, &key)) {
+        return Q_EPROTO;
+    }
+    struct value old;
+    int err = value_read_stored(machine, key, &old);
+    const bool is_tree = value_is_tree(header.type);
+    const struct bytes contents = read_bytes(&r, reader_left(&r));
+    if (old.exists && (is_tree || value_is_tree(old.type)) &&
+        (old.type != header.type || old.hlc != header.hlc)) {
+        err = key_remove(machine, key, &old);
+        value_release(machine, &old);
+    }
+    /* Once purged it must not return, or pages could arrive without their parents. */
+    if (err != Q_OK || (is_tree && expiry_is_over(machine, header.expires_ms))) {
+        value_release(machine, &old);
+        return err;
+    }
+    /* An earlier try of this part may have brought it. */
+    machine->meta.list_count += value_has_elements(header.type) && !old.exists;
+    expiry_move(machine, key, old.expires_ms, header.expires_ms);
+    field_expiry_move(machine, key, old.field_times.due_ms, header.field_times.due_ms);
+    if (is_tree) {
+        take_tree(machine, key, &header, contents, &old);
+    } else {
+        (void)key_row_put(machine, key, &header, contents);
+    }
+    value_release(machine, &old);
+    return Q_OK;
+}
+
+/* `name`: the page's number u64, and the key. The key's row came before, and may have expired. */
+static int take_page(struct machine *machine, struct bytes name, struct bytes page)
+{
+    struct reader r = reader_of(name);
+    const uint64_t number = read_u64(&r);
+    if (r.failed || reader_left(&r) > KEY_SIZE_MAX) {
+        return Q_EPROTO;
+    }
+    struct value value;
+    const int err = value_read_stored(machine, read_bytes(&r, reader_left(&r)), &value);
+    if (value_is_tree(value.type)) {
+        uint8_t room[STORAGE_KEY_PAGE_SIZE];
+        const uint64_t id = collection_id(value.contents);
+        overlay_put(&machine->overlay, storage_key_page(room, machine->group, id, number), page);
+    }
+    value_release(machine, &value);
+    return err;
+}
+
+static int take_element(struct machine *machine, struct bytes storage_key, struct bytes value)
+{
+    struct bytes key;
+    if (!storage_key_element_split(storage_key, &key)) {
+        return Q_EPROTO;
+    }
+    overlay_put_member(&machine->overlay, storage_key, value);
+    return Q_OK;
+}
+
+int handover_take_row(struct machine *machine, struct bytes rest, struct bytes value)
+{
+    struct storage_key key;
+    storage_key_space(&key, machine->group, SPACE_META);
+    key.size--; /* The space comes with the rest. */
+    if (rest.size < 2 || rest.size > sizeof key.data - key.size) {
+        return Q_EPROTO;
+    }
+    memcpy(key.data + key.size, rest.data, rest.size);
+    key.size += rest.size;
+    switch (rest.data[0]) {
+    case SPACE_KEY: return take_key(machine, storage_key_bytes(&key), value);
+    case SPACE_ELEMENT: return take_element(machine, storage_key_bytes(&key), value);
+    case SPACE_ID: return ids_take(machine, storage_key_bytes(&key), value);
+    case SPACE_PAGE: return take_page(machine, bytes_of(rest.data + 1, rest.size - 1), value);
+    default: return Q_EPROTO;
+    }
+}
+
+static int take_rows(struct machine *machine, struct bytes rows)
+{
+    struct reader r = reader_of(rows);
+    int err = Q_OK;
+    while (err == Q_OK && reader_left(&r) > 0) {
+        const struct bytes key = read_sized(&r);
+        const struct bytes value = read_sized(&r);
+        err = r.failed ? Q_EPROTO : handover_take_row(machine, key, value);
+    }
+    return err;
+}
+
+uint64_t handover_giver_ms(const struct request *take)
+{
+    const uint64_t stamp_ms = hlc_to_ms((hlc_time)take->a);
+    return stamp_ms > (uint64_t)take->b ? stamp_ms - (uint64_t)take->b : 0;
+}
+
+void handover_take_evicted(struct machine *machine, const struct handover_head *head)
+{
+    machine->oldest_ids.is_stale |= head->id_evicted_ms > machine->meta.id_evicted_ms;
+    if (head->evicted.count == 0) {
+        shard_time_note_evicted(machine, (struct id_range){0, head->id_evicted_ms});
+        return;
+    }
+    shard_time_begin(machine);
+    for (size_t i = 0; i < head->evicted.count; i++) {
+        shard_time_note_evicted(machine, head->evicted.of[i]);
+    }
+}
+
+void handover_take_slots(struct machine *machine, const struct handover_head *head)
+{
+    machine->handover.received[head->giver] = head->end;
+    store(machine);
+}
+
+bool handover_admits_part(struct machine *machine,
+                          const struct request *request,
+                          struct handover_head *out_head,
+                          struct buf *reply)
+{
+    if (request->arg_count < 3 || !handover_head_read(request->args[1], out_head)) {
+        reply_error(reply, "ERR", "malformed slot migration request");
+        return false;
+    }
+    if (machine->time.offset_ms > 0 && machine_ms(machine) < handover_giver_ms(request)) {
+        /* Keys that have expired there would come back here. */
+        reply_error(reply, "TRYAGAIN", "this shard was rewound while the keys were on their way");
+        return false;
+    }
+    if (locks_hold_shard(machine)) {
+        reply_error(reply, "TRYAGAIN", "a transaction has locked this shard");
+        return false;
+    }
+    if (!take_part(machine, request->args[0], out_head->index, reply)) {
+        return false;
+    }
+    if (out_head->giver >= machine->handover.tables->before.shard_count) {
+        reply_error(reply, "ERR", "this shard is not known to hand over anything");
+        return false;
+    }
+    return true;
+}
+
+int handover_take(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    struct handover *handover = &machine->handover;
+    struct handover_head head;
+    if (!handover_admits_part(machine, request, &head, reply)) {
+        return Q_OK;
+    }
+    if (head.end > handover->received[head.giver] && staging_is_open(machine, head.giver)) {
+        /* The sender has yet to learn of cluster version 4. */
+        reply_error(reply, "TRYAGAIN", "a copy of these slots is being staged");
+        return Q_OK;
+    }
+    reply_status(reply, "OK");
+    if (head.end <= handover->received[head.giver]) {
+        Q_MARK(HANDOVER_TAKEN_ALREADY);
+        return Q_OK;
+    }
+    handover_take_evicted(machine, &head);
+    const int err = take_rows(machine, request->args[2]);
+    if (machine_has_trees(machine) && request->args[2].size > 0) {
+        machine->meta.layout.taken_job = handover_job(handover);
+    }
+    if (err == Q_EPROTO) {
+        return Q_ECORRUPT; /* It was in a checked log entry of a checked message. */
+    }
+    if (head.is_last) {
+        handover_take_slots(machine, &head);
+    }
+    return err;
+}
+
+/* ---- copying ---- */
+
+static bool goes_to(const struct handover *handover, struct bytes key, uint16_t taker)
+{
+    return placement_index_of_key(&handover->tables->before, key) == handover->index &&
+           placement_index_of_key(&handover->tables->after, key) == taker;
+}
+
+/* The key that a row of KEY or ELEMENT is of. */
+static bool key_of_row(struct bytes storage_key, struct bytes *out_key)
+{
+    uint64_t place = 0;
+    return storage_key.data[4] == SPACE_KEY ? storage_key_split(storage_key, &place, out_key)
+                                            : storage_key_element_split(storage_key, out_key);
+}
+
+struct page_copy {
+    struct bytes key;
+    struct buf *out;
+};
+
+static void append_page(void *context, uint64_t number, struct bytes page)
+{
+    const struct page_copy *copy = context;
+    buf_append_uint(copy->out, 1 + 8 + copy->key.size, 4);
+    buf_append_uint(copy->out, SPACE_PAGE, 1);
+    buf_append_uint(copy->out, number, 8);
+    buf_append(copy->out, copy->key);
+    buf_append_sized(copy->out, page);
+}
+
+/* Appends pages of a key, if it has any. cursor->is_in_key tells whether some are left. */
+static int copy_pages(struct machine *machine,
+                      struct page_copy *copy,
+                      struct bytes value,
+                      size_t size_max,
+                      struct handover_cursor *cursor)
+{
+    struct reader r = reader_of(value);
+    struct value_header header;
+    value_header_read(&r, &header);
+    if (r.failed || !value_is_tree(header.type)) {
+        return Q_OK;
+    }
+    if (!cursor->is_in_key) {
+        cursor->tree = 0;
+        cursor->rank = 0;
+    }
+    struct collection collection;
+    collection_open_contents(&collection, machine, read_bytes(&r, reader_left(&r)));
+    while (cursor->tree < COLLECTION_TREES_MAX && buf_size(copy->out) < size_max) {
+        struct tree *tree = &collection.trees[cursor->tree];
+        cursor->rank = tree_visit_pages(tree, cursor->rank, append_page, copy);
+        if (cursor->rank >= tree_count(tree)) {
+            cursor->tree++;
+            cursor->rank = 0;
+        }
+    }
+    cursor->is_in_key = cursor->tree < COLLECTION_TREES_MAX;
+    return collection_close(&collection);
+}
+
+/* Appends a row if the taker is to have it, and behind a key's row its pages. */
+static int copy_row(struct machine *machine,
+                    struct engine_iterator *iterator,
+                    uint16_t taker,
+                    size_t size_max,
+                    struct handover_cursor *cursor,
+                    struct buf *out)
+{
+    const struct bytes row = machine->engine->ops->iterator_key(iterator);
+    const struct bytes value = machine->engine->ops->iterator_value(iterator);
+    struct page_copy copy = {.out = out};
+    /* The key that it was in may have expired. */
+    cursor->is_in_key = cursor->is_in_key && bytes_equal(row, storage_key_bytes(&cursor->next));
+    if (cursor->space != SPACE_ID &&
+        (!key_of_row(row, &copy.key) || !goes_to(&machine->handover, copy.key, taker))) {
+        return Q_OK;
+    }
+    if (!cursor->is_in_key) {
+        buf_append_uint(out, row.size - 4, 4);
+        buf_append(out, bytes_of(row.data + 4, row.size - 4));
+        buf_append_sized(out, value);
+    }
+    return cursor->space == SPACE_KEY ? copy_pages(machine, &copy, value, size_max, cursor) : Q_OK;
+}
+
+int handover_copy_rows(struct machine *machine,
+                       uint16_t taker,
+                       size_t size_max,
+                       size_t visits_max,
+                       struct handover_cursor *cursor,
+                       struct buf *out)
+{
+    const struct handover *handover = &machine->handover;
+    const struct engine_ops *ops = machine->engine->ops;
+    struct storage_key to;
+    if (cursor->space == SPACE_META) {
+        cursor->space = SPACE_KEY;
+        storage_key_slot(&cursor->next, machine->group, SPACE_KEY, handover->passed);
+    }
+    storage_key_slot(&to, machine->group, cursor->space, handover->frozen);
+    struct engine_iterator *iterator = ops->iterator_new(
+        machine->engine, NULL, storage_key_bytes(&cursor->next), storage_key_bytes(&to));
+    bool is_full = false;
+    int err = Q_OK;
+    for (size_t visited = 0; err == Q_OK && !is_full && ops->iterator_next(iterator); visited++) {
+        is_full = visited == visits_max || buf_size(out) >= size_max;
+        if (!is_full) {
+            err = copy_row(machine, iterator, taker, size_max, cursor, out);
+            is_full = cursor->is_in_key;
+        }
+        if (is_full) {
+            const struct bytes row = ops->iterator_key(iterator);
+            memcpy(cursor->next.data, row.data, row.size);
+            cursor->next.size = row.size;
+        }
+    }
+    err = err == Q_OK ? ops->iterator_error(iterator) : err;
+    ops->iterator_free(iterator);
+    if (err == Q_OK && !is_full) {
+        cursor->is_at_end = cursor->space == SPACE_ID;
+        cursor->is_in_key = false;
+        cursor->space++;
+        storage_key_slot(&cursor->next, machine->group, cursor->space, handover->passed);
+    }
+    return err;
+}
+
+/* About what a key that goes will take: elements are not looked at. */
+static size_t weight_of(struct machine *machine, struct bytes key, struct bytes value)
+{
+    struct reader r = reader_of(value);
+    struct value_header header;
+    value_header_read(&r, &header);
+    const bool has_elements = !r.failed && value_has_elements(header.type);
+    const struct bytes contents = bytes_of(r.at, reader_left(&r));
+    uint64_t elements = has_elements ? value_extent(header.type, contents).count : 0;
+    if (!r.failed && value_is_tree(header.type) && collection_id(contents) != 0) {
+        struct collection collection;
+        collection_open_contents(&collection, machine, contents);
+        for (size_t i = 0; i < COLLECTION_TREES_MAX; i++) {
+            elements += tree_count(&collection.trees[i]);
+        }
+        (void)collection_close(&collection); /* Copying it reports the error. */
+    }
+    return key.size + value.size + (size_t)elements * 64;
+}
+
+int handover_weigh(struct machine *machine, size_t size_max, size_t visits_max, uint16_t *out_end)
+{
+    const struct handover *handover = &machine->handover;
+    const struct engine_ops *ops = machine->engine->ops;
+    struct storage_key from;
+    struct storage_key to;
+    storage_key_slot(&from, machine->group, SPACE_KEY, handover->frozen);
+    storage_key_space(&to, machine->group, SPACE_ELEMENT);
+    struct engine_iterator *iterator =
+        ops->iterator_new(machine->engine, NULL, storage_key_bytes(&from), storage_key_bytes(&to));
+    size_t size = 0;
+    size_t visited = 0;
+    *out_end = SLOT_COUNT;
+    while (ops->iterator_next(iterator)) {
+        uint64_t place = 0;
+        struct bytes key;
+        const bool is_key = storage_key_split(ops->iterator_key(iterator), &place, &key);
+        const uint16_t slot = (uint16_t)(place >> KEY_PLACE_HASH_BITS);
+        if ((size >= size_max || visited >= visits_max) && is_key) {
+            /* Slots are wholes: the first one goes whatever it holds. */
+            *out_end = slot > handover->frozen ? slot : (uint16_t)(slot + 1);
+            break;
+        }
+        visited++;
+        if (is_key && placement_index_of_key(&handover->tables->after, key) != handover->index &&
+            placement_index_of_key(&handover->tables->before, key) == handover->index) {
+            size += weight_of(machine, key, ops->iterator_value(iterator));
+        }
+    }
+    const int err = ops->iterator_error(iterator);
+    ops->iterator_free(iterator);
+    return err;
+}

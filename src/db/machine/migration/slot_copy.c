@@ -1,0 +1,800 @@
+#include "db/machine/migration/slot_copy.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "base/hash.h"
+#include "base/inline.h"
+#include "base/mark.h"
+#include "base/os/hash_table.h"
+#include "base/os/heap.h"
+#include "core/cluster/slot.h"
+#include "db/collection/page.h"
+#include "db/collection/rows.h"
+#include "db/machine/migration/copy_format.h"
+#include "db/transaction.h"
+
+/* What reading a row costs, in bytes, if it is not sent. */
+#define VISIT_SIZE 32
+/* Up to this page number, a collection is read and deleted page by page and not as a range. */
+#define FEW_PAGES 127
+/* The range also ends with the slot in which so many bytes are deferred. */
+#define DEFERRED_SIZE_MAX ((size_t)256 * 1024)
+/* The copy is given up if a scan hangs while the keys of so many bytes are written. */
+#define WRITES_SIZE_MAX ((size_t)32 * 1024 * 1024)
+/* SLOT_COPY_DIRTY_ROWS_MAX with the tiny pages of tests (machine.purge_max). */
+#define TINY_DIRTY_ROWS_MAX 16
+#define NO_TARGET           UINT16_MAX
+
+enum phase { PHASE_KEYS, PHASE_IDS, PHASE_CHANGES, PHASE_DEFERRED, PHASE_ELEMENTS, PHASE_GARBAGE };
+
+/* A row that is dirty or deferred, or that of a key with pages. */
+struct tracked_row {
+    struct hash_entry entry;
+    struct list link;          /* In `dirty_keys`, `dirty_rows` or `deferred`, or in none. */
+    struct tracked_tree *tree; /* That the key had when it was read last. */
+    uint32_t dirty_size;       /* 0 = it is not dirty. */
+    uint32_t name_size;
+    uint8_t name[]; /* Its storage key. */
+};
+
+/* A collection whose pages are copied. */
+struct tracked_tree {
+    struct hash_entry entry;
+    struct list link;          /* In `unscanned` or `orphans`, or in none. */
+    struct tracked_row *owner; /* NULL = its key is gone, and a RENAME may have kept it. */
+    uint64_t id;
+    uint64_t scan_from; /* The pages [scan_from, scan_end) have yet to be scanned. */
+    uint64_t scan_end;
+    uint64_t scanned_size;
+    uint64_t last_sent; /* The highest page number. */
+    uint32_t number;    /* In records. */
+    uint16_t target;
+};
+
+struct slot_copy {
+    struct machine *machine; /* Borrowed. A scan uses the next three instead. */
+    struct engine *engine;
+    struct handover handover; /* Owned; only its tables and index are up to date. */
+    group_id group;
+    bool is_scanning;
+    struct slot_copy_status status_before; /* As of the start of that scan. */
+    struct buf writes;                     /* During it: kind u8, sized key, value size u32. */
+    struct slot_copy_status status;
+    enum phase phase;
+    struct storage_key cursor; /* The scan has passed the rows below it. */
+    struct hash_table rows;
+    struct hash_table trees;
+    struct list dirty_keys;
+    struct list dirty_rows; /* Pages and request ids. */
+    struct list deferred;
+    struct list unscanned;
+    struct list orphans;
+    struct buf garbage; /* The rows of the garbage stack when tracking ended, each with its size. */
+    struct buf *records; /* Owned: by target. */
+    bool *is_target;     /* Owned. */
+    uint64_t work;       /* In bytes, of all that was read. */
+    uint64_t work_end;   /* Where the running slot_copy_produce stops. */
+    uint64_t throttled_until_ms;
+    size_t key_work; /* What a key that the running scan sends adds to `work`. */
+    size_t size_max;
+    size_t deferred_size;
+    uint32_t tree_count;
+    uint32_t delay_ms;
+    uint16_t target_count;
+    int err;
+};
+
+/* ---- tables ---- */
+
+static struct bytes name_of(const struct tracked_row *row)
+{
+    return bytes_of(row->name, row->name_size);
+}
+
+static struct tracked_row *row_at(struct list *link)
+{
+    return LIST_ITEM(link, struct tracked_row, link);
+}
+
+static struct tracked_tree *tree_of(struct list *link)
+{
+    return LIST_ITEM(link, struct tracked_tree, link);
+}
+
+static struct tracked_row *find_or_add_row(struct slot_copy *copy, struct bytes name)
+{
+    const uint64_t hash = hash_bytes(name);
+    for (struct hash_entry *at = hash_table_chain(&copy->rows, hash); at != NULL; at = at->next) {
+        struct tracked_row *row = LIST_ITEM(at, struct tracked_row, entry);
+        if (at->hash == hash && bytes_equal(name_of(row), name)) {
+            return row;
+        }
+    }
+    struct tracked_row *row = heap_alloc(sizeof *row + name.size);
+    list_init(&row->link);
+    row->name_size = (uint32_t)name.size;
+    memcpy(row->name, name.data, name.size);
+    hash_table_add(&copy->rows, &row->entry, hash);
+    return row;
+}
+
+static void release_row(struct slot_copy *copy, struct tracked_row *row)
+{
+    if (row->tree == NULL && list_is_empty(&row->link)) {
+        hash_table_remove(&copy->rows, &row->entry);
+        heap_free(row);
+    }
+}
+
+static uint64_t hash_of_id(uint64_t id)
+{
+    return hash_bytes(bytes_of(&id, sizeof id));
+}
+
+static struct tracked_tree *find_tree(const struct slot_copy *copy, uint64_t id)
+{
+    struct hash_entry *at = hash_table_chain(&copy->trees, hash_of_id(id));
+    while (at != NULL && LIST_ITEM(at, struct tracked_tree, entry)->id != id) {
+        at = at->next;
+    }
+    return at != NULL ? LIST_ITEM(at, struct tracked_tree, entry) : NULL;
+}
+
+/* Each entry is the first member of its allocation. */
+static void free_table(struct hash_table *table)
+{
+    size_t place = 0;
+    struct hash_entry *at = hash_table_next_chain(table, &place);
+    while (at != NULL) {
+        struct hash_entry *next = at->next;
+        heap_free(at);
+        place += next == NULL;
+        at = next != NULL ? next : hash_table_next_chain(table, &place);
+    }
+    hash_table_deinit(table);
+}
+
+/* ---- records ---- */
+
+static void fail(struct slot_copy *copy, int err)
+{
+    copy->err = copy->err == Q_OK ? err : copy->err;
+}
+
+static bool has_budget(const struct slot_copy *copy)
+{
+    return copy->work < copy->work_end && copy->err == Q_OK;
+}
+
+/* Of a row of KEY, ELEMENT or ID. */
+static uint16_t slot_of_row(struct bytes name)
+{
+    return (uint16_t)(name.data[sizeof(group_id) + 1] << 8 | name.data[sizeof(group_id) + 2]);
+}
+
+static struct bytes key_of_row(struct bytes name)
+{
+    return bytes_of(name.data + STORAGE_KEY_PREFIX_SIZE, name.size - STORAGE_KEY_PREFIX_SIZE);
+}
+
+static uint16_t target_of(const struct slot_copy *copy, struct bytes key)
+{
+    const struct handover *handover = &copy->handover;
+    const uint32_t after = placement_index_of_key(&handover->tables->after, key);
+    const bool moves = after != handover->index &&
+                       placement_index_of_key(&handover->tables->before, key) == handover->index;
+    return moves ? (uint16_t)after : NO_TARGET;
+}
+
+static void emit(struct slot_copy *copy, uint16_t target, struct copy_record record)
+{
+    struct buf *out = &copy->records[target];
+    const size_t before = buf_size(out);
+    copy_record_append(out, &record);
+    copy->status.produced += buf_size(out) - before;
+    copy->work += buf_size(out) - before;
+}
+
+static void emit_page(struct slot_copy *copy,
+                      struct tracked_tree *tree,
+                      uint64_t number,
+                      struct bytes page)
+{
+    uint8_t name[sizeof number];
+    struct writer w = writer_of(name, sizeof name);
+    write_u64(&w, number);
+    emit(copy, tree->target,
+         (struct copy_record){COPY_PAGE, tree->number, bytes_of(name, sizeof name), page});
+    tree->last_sent = number > tree->last_sent ? number : tree->last_sent;
+}
+
+static void emit_row(struct slot_copy *copy, uint16_t target, struct bytes name, struct bytes value)
+{
+    const struct bytes rest = bytes_of(name.data + sizeof(group_id), name.size - sizeof(group_id));
+    emit(copy, target, (struct copy_record){COPY_ROW, 0, rest, value});
+}
+
+/* A request id names only its slot, so it goes to every shard that may get keys of that slot. */
+static void emit_id(struct slot_copy *copy, struct bytes name, struct bytes value)
+{
+    const struct placement *after = &copy->handover.tables->after;
+    const uint32_t only = copy->handover.tables->has_whole_slots
+                              ? after->points[placement_place_of(after, slot_of_row(name))].index
+                              : NO_TARGET;
+    for (uint16_t target = 0; target < copy->target_count; target++) {
+        if (copy->is_target[target] && (only == NO_TARGET || only == target)) {
+            emit_row(copy, target, name, value);
+        }
+    }
+}
+
+/* ---- collections ---- */
+
+static void disown(struct slot_copy *copy, struct tracked_tree *tree)
+{
+    if (tree != NULL && tree->owner != NULL) {
+        tree->owner->tree = NULL;
+        tree->owner = NULL;
+        list_remove(&tree->link);
+        list_append(&copy->orphans, &tree->link);
+    }
+}
+
+static void drop_orphan(struct slot_copy *copy, struct tracked_tree *tree)
+{
+    copy->status.resent += tree->scanned_size;
+    if (tree->last_sent > FEW_PAGES) {
+        emit(copy, tree->target,
+             (struct copy_record){.kind = COPY_DROP, .collection = tree->number});
+    } else {
+        for (uint64_t number = 1; number <= tree->last_sent; number++) {
+            emit_page(copy, tree, number, bytes_of(NULL, 0));
+        }
+    }
+    list_remove(&tree->link);
+    hash_table_remove(&copy->trees, &tree->entry);
+    heap_free(tree);
+}
+
+/* Gives the key the collection with these contents, which a RENAME may have taken from another. */
+static void adopt(struct slot_copy *copy,
+                  struct tracked_row *row,
+                  uint16_t target,
+                  struct bytes contents)
+{
+    struct reader r = reader_of(contents);
+    const uint64_t id = varint_read(&r);
+    struct tracked_tree *tree = find_tree(copy, id);
+    disown(copy, tree);
+    if (tree != NULL && tree->target != target) {
+        drop_orphan(copy, tree);
+        tree = NULL;
+    }
+    if (tree == NULL) {
+        tree = heap_alloc(sizeof *tree);
+        *tree = (struct tracked_tree){.id = id,
+                                      .scan_from = 1,
+                                      .scan_end = varint_read(&r) + 1,
+                                      .number = ++copy->tree_count,
+                                      .target = target};
+        list_init(&tree->link);
+        hash_table_add(&copy->trees, &tree->entry, hash_of_id(id));
+    }
+    list_remove(&tree->link);
+    if (tree->scan_from < tree->scan_end) {
+        list_append(&copy->unscanned, &tree->link);
+    }
+    tree->owner = row;
+    row->tree = tree;
+}
+
+static void scan_page_range(struct slot_copy *copy, struct tracked_tree *tree)
+{
+    uint8_t rooms[2][STORAGE_KEY_PAGE_SIZE];
+    const struct engine_ops *ops = copy->engine->ops;
+    struct engine_iterator *iterator = ops->iterator_new(
+        copy->engine, NULL, storage_key_page(rooms[0], copy->group, tree->id, tree->scan_from),
+        storage_key_page(rooms[1], copy->group, tree->id, tree->scan_end));
+    while (tree->scan_from < tree->scan_end && has_budget(copy)) {
+        uint64_t id = 0;
+        uint64_t number = tree->scan_end - 1;
+        if (ops->iterator_next(iterator) &&
+            storage_key_page_split(ops->iterator_key(iterator), &id, &number)) {
+            emit_page(copy, tree, number, ops->iterator_value(iterator));
+        }
+        tree->scan_from = number + 1;
+    }
+    fail(copy, ops->iterator_error(iterator));
+    ops->iterator_free(iterator);
+}
+
+static void scan_pages(struct slot_copy *copy, struct tracked_tree *tree)
+{
+    const uint64_t before = copy->status.produced;
+    if (tree->scan_end > FEW_PAGES + 1) {
+        scan_page_range(copy, tree);
+    }
+    for (; tree->scan_from < tree->scan_end && has_budget(copy); tree->scan_from++) {
+        uint8_t room[STORAGE_KEY_PAGE_SIZE];
+        struct engine_value page;
+        const int err = engine_get(
+            copy->engine, storage_key_page(room, copy->group, tree->id, tree->scan_from), &page);
+        if (err == Q_OK) {
+            emit_page(copy, tree, tree->scan_from, page.bytes);
+            engine_value_release(copy->engine, &page);
+        }
+        fail(copy, err == Q_ENOTFOUND ? Q_OK : err);
+    }
+    tree->scanned_size += copy->status.produced - before;
+    if (tree->scan_from == tree->scan_end) {
+        list_remove(&tree->link);
+    }
+}
+
+/* Sends or defers the row of a key that moves. An empty value means that the key is gone. */
+static void copy_key(struct slot_copy *copy, struct tracked_row *row, struct bytes value)
+{
+    const struct bytes key = key_of_row(name_of(row));
+    const uint16_t target = target_of(copy, key);
+    struct reader r = reader_of(value);
+    struct value_header header = {0};
+    if (value.size > 0) {
+        value_header_read(&r, &header);
+    }
+    if (r.failed) {
+        fail(copy, Q_ECORRUPT);
+        return;
+    }
+    const struct bytes contents = bytes_of(r.at, reader_left(&r));
+    disown(copy, row->tree);
+    if (value_is_tree(header.type) && collection_id(contents) != 0) {
+        adopt(copy, row, target, contents);
+    }
+    const bool has_elements = value_has_elements(header.type);
+    if (copy->phase < PHASE_DEFERRED &&
+        (has_elements || (row->tree != NULL && header.expires_ms != 0))) {
+        const uint64_t elements = has_elements ? value_extent(header.type, contents).count : 0;
+        copy->deferred_size += row->name_size + value.size + elements * 2 * VISIT_SIZE;
+        list_append(&copy->deferred, &row->link);
+        return;
+    }
+    emit(copy, target,
+         (struct copy_record){COPY_KEY, row->tree != NULL ? row->tree->number : 0, key, value});
+}
+
+/* Sends the newest value of a dirty or deferred row. */
+static void resend(struct slot_copy *copy, struct tracked_row *row)
+{
+    const uint64_t before = copy->status.produced;
+    list_remove(&row->link);
+    copy->status.dirty_count -= row->dirty_size > 0;
+    copy->status.dirty_size -= row->dirty_size;
+    row->dirty_size = 0;
+    copy->work += VISIT_SIZE;
+    struct value value;
+    fail(copy, row_read(copy->machine, name_of(row), &value));
+    const struct bytes contents = value.exists ? value.contents : bytes_of_text("");
+    uint64_t id = 0;
+    uint64_t number = 0;
+    if (storage_key_page_split(name_of(row), &id, &number)) {
+        struct tracked_tree *tree = find_tree(copy, id);
+        if (tree != NULL) {
+            Q_MARK(SLOT_COPY_PAGE_RESENT);
+            emit_page(copy, tree, number, contents);
+        }
+    } else if (row->name[sizeof(group_id)] == SPACE_KEY) {
+        copy_key(copy, row, contents);
+    } else if (value.exists) {
+        emit_id(copy, name_of(row), contents);
+    }
+    copy->status.resent += copy->status.produced - before;
+    value_release(copy->machine, &value);
+    release_row(copy, row);
+}
+
+/* ---- scanning the range ---- */
+
+static void set_end(struct slot_copy *copy, uint16_t end)
+{
+    copy->status.end = end;
+    copy->status.is_end_final = true;
+    handover_takers(&copy->handover, copy->status.from, end, copy->is_target);
+}
+
+/* False: the range ends before that slot. */
+static bool extend_to(struct slot_copy *copy, uint16_t slot)
+{
+    struct slot_copy_status *status = &copy->status;
+    if (slot < status->end) {
+        return true;
+    }
+    if (status->produced >= copy->size_max || copy->deferred_size >= DEFERRED_SIZE_MAX) {
+        set_end(copy, slot);
+        return false;
+    }
+    status->end = (uint16_t)(slot + 1);
+    return true;
+}
+
+static void visit(struct slot_copy *copy, enum space space, struct bytes name, struct bytes value)
+{
+    struct bytes key;
+    if (space == SPACE_ID) {
+        emit_id(copy, name, value);
+    } else if (space == SPACE_ELEMENT) {
+        if (storage_key_element_split(name, &key) && target_of(copy, key) != NO_TARGET) {
+            emit_row(copy, target_of(copy, key), name, value);
+        }
+    } else if (target_of(copy, key_of_row(name)) != NO_TARGET) {
+        struct tracked_row *row = find_or_add_row(copy, name);
+        copy->work += copy->key_work;
+        copy_key(copy, row, value);
+        if (row->tree != NULL) {
+            scan_pages(copy, row->tree);
+        }
+        release_row(copy, row);
+    } else {
+        copy->work += value.size / VISIT_SIZE; /* Reading it takes time, too. */
+    }
+}
+
+static void skip_staying_slots(struct slot_copy *copy)
+{
+    const uint16_t slot = slot_of_row(storage_key_bytes(&copy->cursor));
+    const uint16_t end = copy->status.is_end_final ? copy->status.end : SLOT_COUNT;
+    const uint16_t next = handover_next_leaving(&copy->handover, slot);
+    if (next > slot && slot + 1 < end) {
+        storage_key_slot(&copy->cursor, copy->group, SPACE_KEY,
+                         next < end ? next : (uint16_t)(end - 1));
+    }
+}
+
+/* Goes on from the cursor. True at the end of the range. */
+static bool scan(struct slot_copy *copy, enum space space)
+{
+    struct storage_key to;
+    storage_key_slot(&to, copy->group, space,
+                     copy->status.is_end_final ? copy->status.end : SLOT_COUNT);
+    const struct engine_ops *ops = copy->engine->ops;
+    struct engine_iterator *iterator = ops->iterator_new(
+        copy->engine, NULL, storage_key_bytes(&copy->cursor), storage_key_bytes(&to));
+    while (has_budget(copy) && ops->iterator_next(iterator) &&
+           extend_to(copy, slot_of_row(ops->iterator_key(iterator)))) {
+        const struct bytes name = ops->iterator_key(iterator);
+        Q_CHECK(name.size < sizeof copy->cursor.data);
+        memcpy(copy->cursor.data, name.data, name.size);
+        copy->cursor.data[name.size] = 0;
+        copy->cursor.size = name.size + 1;
+        visit(copy, space, name, ops->iterator_value(iterator));
+        copy->work += VISIT_SIZE;
+    }
+    fail(copy, ops->iterator_error(iterator));
+    ops->iterator_free(iterator);
+    if (has_budget(copy) && !copy->status.is_end_final) {
+        set_end(copy, SLOT_COUNT);
+    }
+    return has_budget(copy);
+}
+
+/* ---- pages that await their deletion ---- */
+
+static struct tracked_tree *tree_of_garbage(const struct slot_copy *copy, struct reader *row)
+{
+    return find_tree(copy, read_u64(row));
+}
+
+/* The targets have these pages too, and no longer hear of their deletion here. */
+static void collect_garbage(struct slot_copy *copy)
+{
+    struct machine *machine = copy->machine;
+    for (uint64_t i = 0; copy->trees.count > 0 && i < machine->meta.layout.garbage_rows; i++) {
+        struct storage_key key;
+        storage_key_garbage(&key, machine->group, i);
+        struct value row;
+        fail(copy, row_read(machine, storage_key_bytes(&key), &row));
+        struct reader r = reader_of(row.contents);
+        if (tree_of_garbage(copy, &r) != NULL) {
+            buf_append_sized(&copy->garbage, row.contents);
+        }
+        value_release(machine, &row);
+    }
+}
+
+static void emit_garbage(struct slot_copy *copy)
+{
+    struct reader all = reader_of(buf_bytes(&copy->garbage));
+    while (reader_left(&all) > 0 && has_budget(copy)) {
+        struct reader r = reader_of(read_sized(&all));
+        const struct tracked_tree *tree = tree_of_garbage(copy, &r);
+        if (tree != NULL) {
+            emit(copy, tree->target,
+                 (struct copy_record){.kind = COPY_GARBAGE,
+                                      .collection = tree->number,
+                                      .value = read_bytes(&r, reader_left(&r))});
+        }
+    }
+    copy->status.is_complete = reader_left(&all) == 0;
+    buf_trim(&copy->garbage, buf_size(&copy->garbage) - reader_left(&all));
+}
+
+/* ---- steps ---- */
+
+static void enter(struct slot_copy *copy, enum phase phase, enum space space)
+{
+    copy->phase = phase;
+    storage_key_slot(&copy->cursor, copy->group, space, copy->status.from);
+}
+
+/* Keys come before orphans, which a renamed key may adopt. False: nothing is dirty. */
+static bool send_change(struct slot_copy *copy)
+{
+    if (!list_is_empty(&copy->dirty_keys)) {
+        resend(copy, row_at(copy->dirty_keys.next));
+    } else if (!list_is_empty(&copy->orphans)) {
+        drop_orphan(copy, tree_of(copy->orphans.next));
+    } else if (!list_is_empty(&copy->dirty_rows)) {
+        resend(copy, row_at(copy->dirty_rows.next));
+    } else {
+        return false;
+    }
+    return true;
+}
+
+/* False: there is nothing to do now. */
+static bool step(struct slot_copy *copy, bool is_frozen)
+{
+    if (copy->status.dirty_count >
+        (copy->machine->purge_max > 0 ? TINY_DIRTY_ROWS_MAX : SLOT_COPY_DIRTY_ROWS_MAX)) {
+        return send_change(copy);
+    }
+    if (slot_copy_needs_scan(copy)) {
+        return false;
+    }
+    if (!list_is_empty(&copy->unscanned)) {
+        scan_pages(copy, tree_of(copy->unscanned.next));
+        return true;
+    }
+    if (send_change(copy)) {
+        return true;
+    }
+    switch (copy->phase) {
+    case PHASE_KEYS:
+    case PHASE_IDS: return false;
+    case PHASE_CHANGES:
+        if (is_frozen) {
+            collect_garbage(copy);
+            copy->phase = PHASE_DEFERRED;
+        }
+        return is_frozen;
+    case PHASE_DEFERRED:
+        if (list_is_empty(&copy->deferred)) {
+            enter(copy, PHASE_ELEMENTS, SPACE_ELEMENT);
+        } else {
+            resend(copy, row_at(copy->deferred.next));
+        }
+        break;
+    case PHASE_ELEMENTS:
+        if (copy->machine->meta.list_count == 0 || scan(copy, SPACE_ELEMENT)) {
+            copy->phase = PHASE_GARBAGE;
+        }
+        break;
+    case PHASE_GARBAGE: emit_garbage(copy); break;
+    }
+    return !copy->status.is_complete;
+}
+
+struct slot_copy *slot_copy_new(struct machine *machine, uint16_t end, size_t size_max)
+{
+    const struct handover *handover = &machine->handover;
+    Q_CHECK(machine->slot_copy == NULL && size_max > 0 && (end == 0 || end > handover->passed));
+    struct slot_copy *copy = heap_alloc(sizeof *copy);
+    copy->machine = machine;
+    copy->group = machine->group;
+    handover_copy(&copy->handover, handover);
+    copy->status.from = handover->passed;
+    copy->status.end = (uint16_t)(handover->passed + 1);
+    copy->size_max = size_max;
+    copy->target_count = (uint16_t)handover->tables->after.shard_count;
+    copy->records = heap_alloc(copy->target_count * sizeof *copy->records);
+    copy->is_target = heap_alloc(copy->target_count * sizeof *copy->is_target);
+    copy->rows.buckets_min = 64;
+    list_init(&copy->dirty_keys);
+    list_init(&copy->dirty_rows);
+    list_init(&copy->deferred);
+    list_init(&copy->unscanned);
+    list_init(&copy->orphans);
+    enter(copy, PHASE_KEYS, SPACE_KEY);
+    if (end != 0) {
+        set_end(copy, end);
+    }
+    machine->slot_copy = copy;
+    return copy;
+}
+
+void slot_copy_free(struct slot_copy *copy)
+{
+    if (copy == NULL) {
+        return;
+    }
+    copy->machine->slot_copy = NULL;
+    free_table(&copy->rows);
+    free_table(&copy->trees);
+    for (size_t i = 0; i < copy->target_count; i++) {
+        buf_deinit(&copy->records[i]);
+    }
+    buf_deinit(&copy->garbage);
+    buf_deinit(&copy->writes);
+    handover_deinit(&copy->handover);
+    heap_free(copy->records);
+    heap_free(copy->is_target);
+    heap_free(copy);
+}
+
+const struct slot_copy_status *slot_copy_status(const struct slot_copy *copy)
+{
+    return copy->is_scanning ? &copy->status_before : &copy->status;
+}
+
+bool slot_copy_has_target(const struct slot_copy *copy, uint16_t target)
+{
+    return copy->is_target[target];
+}
+
+struct buf *slot_copy_records(struct slot_copy *copy, uint16_t target)
+{
+    return &copy->records[target];
+}
+
+static int end_work(struct slot_copy *copy)
+{
+    copy->status.is_scanned = copy->phase >= PHASE_CHANGES && list_is_empty(&copy->unscanned);
+    return copy->err;
+}
+
+int slot_copy_produce(struct slot_copy *copy, size_t size, bool is_frozen)
+{
+    Q_CHECK(copy->machine->overlay.operation_count == 0 && !copy->status.is_broken &&
+            !copy->is_scanning);
+    copy->engine = copy->machine->engine;
+    copy->work_end = copy->work + size;
+    while (has_budget(copy) && step(copy, is_frozen)) {
+    }
+    return end_work(copy);
+}
+
+/* A small collection that turns up after the scan of the keys has just been written. */
+bool slot_copy_needs_scan(const struct slot_copy *copy)
+{
+    return copy->phase < PHASE_CHANGES || (!list_is_empty(&copy->unscanned) &&
+                                           tree_of(copy->unscanned.next)->scan_end > FEW_PAGES + 1);
+}
+
+void slot_copy_begin_scan(struct slot_copy *copy)
+{
+    Q_CHECK(copy->machine->overlay.operation_count == 0 && !copy->is_scanning);
+    copy->status_before = copy->status;
+    copy->is_scanning = true;
+}
+
+int slot_copy_scan(struct slot_copy *copy, struct engine *view, size_t size, size_t keys_max)
+{
+    copy->key_work = size / keys_max;
+    copy->engine = view;
+    copy->work_end = copy->work + size;
+    while (slot_copy_needs_scan(copy) && has_budget(copy)) {
+        if (!list_is_empty(&copy->unscanned)) {
+            scan_pages(copy, tree_of(copy->unscanned.next));
+        } else if (copy->phase == PHASE_KEYS) {
+            skip_staying_slots(copy);
+            if (scan(copy, SPACE_KEY)) {
+                enter(copy, PHASE_IDS, SPACE_ID);
+            }
+        } else if (scan(copy, SPACE_ID)) {
+            enter(copy, PHASE_CHANGES, SPACE_END);
+        }
+    }
+    return end_work(copy);
+}
+
+/* ---- writes ---- */
+
+static bool is_in_range(const struct slot_copy *copy, uint16_t slot)
+{
+    return slot >= slot_copy_status(copy)->from && slot < slot_copy_status(copy)->end;
+}
+
+/* Whether the row moves, and no scan will meet it. A target evicts request ids by itself. */
+static bool makes_dirty(const struct slot_copy *copy, uint8_t kind, struct bytes name)
+{
+    uint64_t id = 0;
+    uint64_t number = 0;
+    if (storage_key_page_split(name, &id, &number)) {
+        const struct tracked_tree *tree = find_tree(copy, id);
+        return tree != NULL && (number < tree->scan_from || number >= tree->scan_end);
+    }
+    const uint8_t space = name.data[sizeof(group_id)];
+    const bool is_new_id = space == SPACE_ID && kind == ENGINE_PUT;
+    return (space == SPACE_KEY || is_new_id) && is_in_range(copy, slot_of_row(name)) &&
+           bytes_compare(name, storage_key_bytes(&copy->cursor)) < 0 &&
+           (is_new_id || target_of(copy, key_of_row(name)) != NO_TARGET);
+}
+
+static void mark_dirty(struct slot_copy *copy, struct bytes name, uint32_t size)
+{
+    struct tracked_row *row = find_or_add_row(copy, name);
+    if (row->dirty_size == 0) {
+        const bool is_key = row->name[sizeof(group_id)] == SPACE_KEY;
+        list_remove(&row->link);
+        list_append(is_key ? &copy->dirty_keys : &copy->dirty_rows, &row->link);
+        copy->status.dirty_count++;
+    }
+    if (size > row->dirty_size) {
+        copy->status.dirty_size += size - row->dirty_size;
+        copy->status.dirtied += size - row->dirty_size;
+        row->dirty_size = size;
+    }
+}
+
+static void track(struct slot_copy *copy, uint8_t kind, struct bytes name, uint32_t value_size)
+{
+    if (copy->phase > PHASE_CHANGES) {
+        return;
+    }
+    if (kind == ENGINE_DELETE_RANGE) {
+        copy->status.is_broken |= name.data[sizeof(group_id)] == SPACE_KEY;
+    } else if (makes_dirty(copy, kind, name)) {
+        mark_dirty(copy, name, (uint32_t)name.size + value_size);
+    }
+}
+
+void slot_copy_end_scan(struct slot_copy *copy)
+{
+    copy->is_scanning = false;
+    copy->status.is_broken |= buf_size(&copy->writes) >= WRITES_SIZE_MAX;
+    for (struct reader r = reader_of(buf_bytes(&copy->writes)); reader_left(&r) > 0;) {
+        const uint8_t kind = read_u8(&r);
+        const struct bytes name = read_sized(&r);
+        track(copy, kind, name, read_u32(&r));
+    }
+    buf_deinit(&copy->writes);
+}
+
+Q_NOINLINE void slot_copy_track(struct slot_copy *copy,
+                                const struct engine_operation *operations,
+                                size_t count)
+{
+    for (const struct engine_operation *at = operations; count > 0; count--, at++) {
+        if (!copy->is_scanning) {
+            track(copy, (uint8_t)at->kind, at->key, (uint32_t)at->value.size);
+        } else if (buf_size(&copy->writes) < WRITES_SIZE_MAX) {
+            buf_append_uint(&copy->writes, at->kind, 1);
+            buf_append_sized(&copy->writes, at->key);
+            buf_append_uint(&copy->writes, at->value.size, 4);
+        }
+    }
+}
+
+void slot_copy_throttle(struct slot_copy *copy, uint64_t until_ms, uint32_t delay_ms)
+{
+    copy->delay_ms = delay_ms;
+    copy->throttled_until_ms = until_ms;
+}
+
+static bool is_outside(void *context, struct bytes key)
+{
+    const struct slot_copy *copy = context;
+    return !is_in_range(copy, slot_of_key(key)) || target_of(copy, key) == NO_TARGET;
+}
+
+Q_NOINLINE bool slot_copy_holds_back(struct slot_copy *copy,
+                                     const struct request *request,
+                                     uint64_t now_ms,
+                                     uint32_t waited_ms)
+{
+    struct bytes *args = copy->machine->args;
+    return now_ms < copy->throttled_until_ms && waited_ms < copy->delay_ms &&
+           op_writes(request->op) && !op_has(request->op, COMMAND_UPKEEP) &&
+           request_is_well_formed(request, args) &&
+           !request_all_keys(request, args + request->arg_count,
+                             REQUEST_ARGS_MAX - request->arg_count, is_outside, copy);
+}

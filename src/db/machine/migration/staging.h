@@ -1,0 +1,56 @@
+/* The target's side of a slot copy (slot_copy.h).
+ *
+ * Staged rows are stored in their final places, where clients cannot see them until the last part
+ * makes the shard their owner. Parts are applied once each and in order. A shard stages one copy
+ * for each source: the first part of another one deletes what was staged, in bounded steps.
+ *
+ * Only a key's owner can report its expiry: the source may still extend the time of a staged key.
+ * So from cluster version 5 on, purges pass over staged keys, and the last part sends the purge
+ * back to the earliest of them. Likewise the source does not purge frozen keys, which the target
+ * may own already. An empty stage under the source's own index records that.
+ */
+#ifndef Q_DB_MACHINE_MIGRATION_STAGING_H
+#define Q_DB_MACHINE_MIGRATION_STAGING_H
+
+#include "db/machine/machine.h"
+
+/* Whether a copy from that source is unfinished. An error fails the entry. */
+bool staging_is_open(struct machine *machine, uint16_t source);
+/* A new shard must not inherit a Q.HOLDEXPIRY from a part that was sent before the hold ended. */
+void staging_note_resumed(struct machine *machine);
+/* The shard purges no frozen key for the rest of this reshard. */
+void staging_keep_frozen(struct machine *machine);
+
+/* Why a key must not be purged yet. */
+enum deferral { DEFERRAL_NONE, DEFERRAL_STAGED, DEFERRAL_FROZEN };
+
+/* What one purge has read of the stages, with a bit for each source. Zeroed = nothing. */
+struct deferral_cache {
+    uint64_t is_read[CLUSTER_SHARDS_MAX / 64];
+    uint64_t defers[CLUSTER_SHARDS_MAX / 64];
+};
+
+/* An error fails the entry. */
+enum deferral staging_deferral(struct machine *machine,
+                               struct deferral_cache *cache,
+                               struct bytes key);
+/* Whether any key may have DEFERRAL_STAGED. An error fails the entry. */
+bool staging_defers_any_expiry(struct machine *machine);
+/* Deletes some rows of unfinished copies. True when none is left. An error fails the entry. */
+bool staging_discard_all(struct machine *machine);
+
+/* ---- what STAGE shares with TAKE (migration_apply.c) ---- */
+
+/* False after replying why the shard cannot take the part now. */
+bool handover_admits_part(struct machine *machine,
+                          const struct request *request,
+                          struct handover_head *out_head,
+                          struct buf *reply);
+/* `rest` is a storage key without its group. Q_EPROTO when it is malformed. */
+int handover_take_row(struct machine *machine, struct bytes rest, struct bytes value);
+/* Records the ids that the source has evicted, so that they are not executed here. */
+void handover_take_evicted(struct machine *machine, const struct handover_head *head);
+/* Makes the shard the owner of the source's slots below `head->end`. */
+void handover_take_slots(struct machine *machine, const struct handover_head *head);
+
+#endif

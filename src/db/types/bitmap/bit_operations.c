@@ -1,0 +1,343 @@
+/* BITOP. A small result is built in one buffer, and stored as one row. A large one is built in
+ * chunks, a window at a time, from the chunks that its sources have stored. */
+#include "base/err.h"
+#include "base/min_max.h"
+#include "base/os/heap.h"
+#include "db/parse.h"
+#include "db/types/string/string_value.h"
+#include "db/types/work.h"
+
+/* What one BITOP may read of its sources in sum. */
+#define BITOP_BYTES_MAX       ((size_t)2 * 1024 * 1024 * 1024)
+#define BITOP_BYTES_VERSION_2 ((size_t)64 * 1024 * 1024)
+/* A result in one row takes several times its size. Above this part of the shard's memory limit, it
+ * is built in chunks. */
+#define FLAT_RESULT_PART 8
+#define WINDOW_CHUNKS    ((size_t)256)
+#define WINDOW_SIZE      (WINDOW_CHUNKS * CHUNK_SIZE)
+#define FIRST_SOURCE     2 /* Among the arguments. */
+
+enum bit_operator { BIT_AND, BIT_OR, BIT_XOR, BIT_NOT };
+
+struct combination {
+    const struct request *request;
+    struct buf result;
+    size_t shortest; /* Of the sources so far; SIZE_MAX before the first. */
+    size_t bytes_read;
+    enum bit_operator kind;
+    bool is_refused;
+    bool needs_chunks; /* A source is too long for a result in one row. */
+};
+
+static bool parse_operator(const struct request *request, enum bit_operator *out, struct buf *error)
+{
+    static const char *const names[] = {"AND", "OR", "XOR", "NOT"};
+    for (enum bit_operator kind = BIT_AND; kind <= BIT_NOT; kind++) {
+        if (bytes_equal_word(request->args[0], names[kind])) {
+            *out = kind;
+            return kind != BIT_NOT || request->arg_count == 3 ||
+                   parse_refuse(error, "BITOP NOT must be called with a single source key.");
+        }
+    }
+    return parse_syntax_error(error);
+}
+
+static uint64_t operate(enum bit_operator kind, uint64_t result, uint64_t source)
+{
+    switch (kind) {
+    case BIT_AND: return result & source;
+    case BIT_OR: return result | source;
+    case BIT_XOR: return result ^ source;
+    case BIT_NOT: break;
+    }
+    return ~source;
+}
+
+static void operate_on_bytes(enum bit_operator kind, uint8_t *result, struct bytes source)
+{
+    size_t at = 0;
+    for (; at + 8 <= source.size; at += 8) {
+        uint64_t words[2];
+        memcpy(&words[0], result + at, 8);
+        memcpy(&words[1], source.data + at, 8);
+        words[0] = operate(kind, words[0], words[1]);
+        memcpy(result + at, &words[0], 8);
+    }
+    for (; at < source.size; at++) {
+        result[at] = (uint8_t)operate(kind, result[at], source.data[at]);
+    }
+}
+
+/* False after an error reply. `bytes_read` includes this source. */
+static bool source_is_usable(const struct string *source,
+                             const struct request *request,
+                             size_t bytes_read,
+                             struct buf *reply)
+{
+    const struct machine *machine = source->machine;
+    const size_t bytes_max = machine->follows_version_3 ? BITOP_BYTES_MAX : BITOP_BYTES_VERSION_2;
+    if (source->is_wrong_type) {
+        reply_wrong_type(reply);
+        return false;
+    }
+    if (bytes_read > bytes_max) {
+        reply_error(reply, "TOOBIG", "the sources of BITOP exceed %zu MiB in sum", bytes_max >> 20);
+        return false;
+    }
+    return bitmap_size_fits(machine, request, source->size, reply);
+}
+
+/* ---- a result in one row ---- */
+
+static void combine(struct combination *all, struct bytes source)
+{
+    const enum bit_operator kind =
+        all->kind == BIT_AND && all->shortest == SIZE_MAX ? BIT_OR : all->kind;
+    all->shortest = source.size < all->shortest ? source.size : all->shortest;
+    if (source.size > buf_size(&all->result)) {
+        const size_t more = source.size - buf_size(&all->result);
+        memset(buf_reserve(&all->result, more), 0, more);
+        buf_added(&all->result, more);
+    }
+    operate_on_bytes(kind, all->result.data, source);
+}
+
+static bool needs_chunks(const struct string *source, const struct request *request)
+{
+    const uint64_t memory_limit = source->machine->meta.layout.memory_limit;
+    return request->a != 0 &&
+           source->size > min_nonzero(VALUE_SIZE_MAX, memory_limit / FLAT_RESULT_PART);
+}
+
+static int add_source(struct machine *machine,
+                      struct bytes key,
+                      struct combination *all,
+                      struct buf *reply)
+{
+    struct string string;
+    int err = string_open(machine, key, &string);
+    all->bytes_read += string.size;
+    all->needs_chunks = needs_chunks(&string, all->request);
+    const bool is_wanted = err == Q_OK && !all->needs_chunks;
+    all->is_refused = is_wanted && !source_is_usable(&string, all->request, all->bytes_read, reply);
+    if (is_wanted && !all->is_refused) {
+        struct bytes source = {0};
+        err = string_view(&string, 0, string.size, &source);
+        combine(all, source);
+        work_add(machine, 0, source.size);
+    }
+    string_close(&string);
+    return err;
+}
+
+static int store_result(struct machine *machine, struct bytes key, struct combination *all)
+{
+    const size_t size = buf_size(&all->result);
+    if (all->kind == BIT_AND && all->shortest < size) {
+        memset(all->result.data + all->shortest, 0, size - all->shortest);
+    }
+    int64_t removed = 0;
+    /* The result is one row, which flushes and compactions copy whole. The next read checks. */
+    (void)meter_take(machine, 4 * size);
+    const int err = key_delete_one(machine, key, &removed);
+    if (err == Q_OK && size > 0) {
+        string_write(machine, key, buf_bytes(&all->result), 0);
+    }
+    return err;
+}
+
+/* ---- a result in chunks ---- */
+
+/* Only one source is open at a time, so memory does not grow with their number or their sizes. */
+struct merge {
+    struct work work;
+    const struct bytes *keys;
+    size_t key_count;
+    uint32_t *resume_at; /* Owned. By source: it has no unread data below this offset. */
+    size_t size;         /* Of the result. */
+    enum bit_operator kind;
+    size_t window_offset;
+    uint8_t *window;                       /* Owned: WINDOW_SIZE bytes. */
+    uint32_t source_counts[WINDOW_CHUNKS]; /* By chunk of the window: the sources that store it. */
+};
+
+static size_t stored_size(const struct string *string)
+{
+    return string->chunks == NULL
+               ? string->size
+               : min_u64(string->size,
+                         tree_count(&string->chunks->collection.trees[0]) * CHUNK_SIZE);
+}
+
+/* Inside a transaction or script the result stays in memory, and is copied when it is saved. False
+ * after replying TOOBIG. */
+static bool result_fits(struct machine *machine, size_t stored, struct buf *reply)
+{
+    if (machine->meter.may_spill) {
+        return true;
+    }
+    if (stored > TRANSACTION_WRITES_MAX) {
+        reply_error(reply, "TOOBIG",
+                    "the result of BITOP would store more than %zu MiB; send it outside a "
+                    "transaction or script, with keys of one shard",
+                    TRANSACTION_WRITES_MAX >> 20);
+        return false;
+    }
+    (void)meter_fits(machine, stored); /* The next read checks. */
+    return true;
+}
+
+/* Sets merge->size, which stays 0 after an error reply. */
+static int measure_sources(struct merge *merge, const struct request *request, struct buf *reply)
+{
+    size_t size = 0;
+    size_t bytes_read = 0;
+    for (size_t i = 0; i < merge->key_count; i++) {
+        struct string source;
+        const int err = string_open(merge->work.machine, merge->keys[i], &source);
+        bytes_read += stored_size(&source);
+        size = max_u64(size, source.size);
+        const bool is_usable = err == Q_OK && source_is_usable(&source, request, bytes_read, reply);
+        string_close(&source);
+        if (!is_usable) {
+            return err;
+        }
+    }
+    const size_t stored_min = merge->kind == BIT_NOT ? size - bytes_read : 0;
+    merge->size = result_fits(merge->work.machine, stored_min, reply) ? size : 0;
+    return Q_OK;
+}
+
+/* The piece begins a chunk of the window. NOT is applied when the chunk is stored. */
+static void merge_piece(struct merge *merge, struct string_piece piece)
+{
+    const size_t at = piece.offset - merge->window_offset;
+    const bool is_first = merge->source_counts[at / CHUNK_SIZE]++ == 0;
+    if (is_first) {
+        memcpy(merge->window + at, piece.bytes.data, piece.bytes.size);
+    } else {
+        operate_on_bytes(merge->kind, merge->window + at, piece.bytes);
+    }
+    if (is_first || merge->kind == BIT_AND) {
+        memset(merge->window + at + piece.bytes.size, 0, CHUNK_SIZE - piece.bytes.size);
+    }
+}
+
+static int merge_source(struct merge *merge, size_t index)
+{
+    const size_t end = merge->window_offset + WINDOW_SIZE;
+    if (merge->resume_at[index] >= end) {
+        return Q_OK;
+    }
+    struct string source;
+    struct string_piece piece = {0};
+    int err = string_open(merge->work.machine, merge->keys[index], &source);
+    /* Each window reads the whole row again. The caller checks the work. */
+    (void)work_read(&merge->work, WORK_ROW, source.value.contents.size);
+    err = err == Q_OK ? string_next_piece(&source, merge->resume_at[index], &piece) : err;
+    while (err == Q_OK && piece.bytes.size > 0 && piece.offset < end) {
+        merge_piece(merge, piece);
+        err = string_next_piece(&source, piece.offset + CHUNK_SIZE, &piece);
+    }
+    merge->resume_at[index] = piece.bytes.size > 0 ? (uint32_t)piece.offset : UINT32_MAX;
+    string_close(&source);
+    return err;
+}
+
+/* Chunks of zeros are left out. */
+static void store_window(struct merge *merge, struct collection *result)
+{
+    const size_t size = min_u64(merge->size - merge->window_offset, WINDOW_SIZE);
+    for (size_t at = 0; at < size && result->err == Q_OK; at += CHUNK_SIZE) {
+        const size_t source_count = merge->source_counts[at / CHUNK_SIZE];
+        const struct bytes chunk = bytes_of(merge->window + at, min_u64(size - at, CHUNK_SIZE));
+        if (merge->kind == BIT_NOT && source_count == 0) {
+            memset(merge->window + at, UINT8_MAX, chunk.size);
+        } else if (merge->kind == BIT_NOT) {
+            operate_on_bytes(BIT_NOT, merge->window + at, chunk);
+        } else if (source_count < (merge->kind == BIT_AND ? merge->key_count : 1)) {
+            continue;
+        }
+        if (!bytes_are_zero(chunk)) {
+            work_add(merge->work.machine, WORK_WRITE + chunk.size / 4, 0);
+            chunks_put(result, (struct string_piece){merge->window_offset + at, chunk});
+            collection_spill(result);
+        }
+    }
+}
+
+/* Saves the result and replies with its size, or replies with an error. */
+static int merge_windows(struct merge *merge, struct chunks *result, struct buf *reply)
+{
+    struct collection *collection = &result->collection;
+    for (; merge->window_offset < merge->size && collection->err == Q_OK;
+         merge->window_offset += WINDOW_SIZE) {
+        if (!work_read(&merge->work, WORK_ROW, merge->key_count)) {
+            work_refuse(&merge->work, reply);
+            return Q_OK;
+        }
+        memset(merge->source_counts, 0, sizeof merge->source_counts);
+        for (size_t i = 0; i < merge->key_count; i++) {
+            const int err = merge_source(merge, i);
+            if (err != Q_OK) {
+                return err;
+            }
+        }
+        store_window(merge, collection);
+        if (!result_fits(merge->work.machine, tree_count(&collection->trees[0]) * CHUNK_SIZE,
+                         reply)) {
+            return Q_OK;
+        }
+    }
+    chunks_save(result, merge->size);
+    reply_integer(reply, (int64_t)merge->size);
+    return Q_OK;
+}
+
+static int operate_in_chunks(struct machine *machine,
+                             const struct request *request,
+                             enum bit_operator kind,
+                             struct buf *reply)
+{
+    struct merge merge = {.work = {.machine = machine},
+                          .keys = request->args + FIRST_SOURCE,
+                          .key_count = request->arg_count - FIRST_SOURCE,
+                          .kind = kind};
+    int err = measure_sources(&merge, request, reply);
+    if (merge.size == 0) {
+        return err;
+    }
+    (void)meter_take(machine,
+                     merge.key_count * sizeof *merge.resume_at); /* The next read checks. */
+    merge.resume_at = heap_alloc(merge.key_count * sizeof *merge.resume_at);
+    merge.window = heap_alloc_raw(WINDOW_SIZE);
+    struct chunks result = {0};
+    collection_open_new(&result.collection, machine, request->args[1], VALUE_STRING_TREE);
+    result.collection.always_spills = true;
+    err = merge_windows(&merge, &result, reply);
+    heap_free(merge.window);
+    heap_free(merge.resume_at);
+    const int close_err = chunks_close(&result);
+    return err != Q_OK ? err : close_err;
+}
+
+int bitmap_operate(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    struct combination all = {.request = request, .shortest = SIZE_MAX};
+    if (!parse_operator(request, &all.kind, reply)) {
+        return Q_OK;
+    }
+    int err = Q_OK;
+    bool is_flat = true;
+    for (size_t i = FIRST_SOURCE; i < request->arg_count && is_flat; i++) {
+        err = add_source(machine, request->args[i], &all, reply);
+        is_flat = err == Q_OK && !all.is_refused && !all.needs_chunks;
+    }
+    if (is_flat) {
+        err = store_result(machine, request->args[1], &all);
+        reply_integer(reply, (int64_t)buf_size(&all.result));
+    }
+    buf_deinit(&all.result);
+    return err == Q_OK && all.needs_chunks ? operate_in_chunks(machine, request, all.kind, reply)
+                                           : err;
+}

@@ -1,0 +1,26 @@
+/* Points and distances on a sphere of the size that Redis gives the Earth.
+ *
+ * Searches can store what they find, so every replica must compute the same bits. The trigonometric
+ * functions of the C library differ between versions and processors; these use only operations that
+ * IEEE 754 defines exactly, and the build turns fused multiply-add off for the geo files.
+ */
+#ifndef Q_DB_TYPES_GEO_DISTANCE_H
+#define Q_DB_TYPES_GEO_DISTANCE_H
+
+/* In degrees. */
+struct geo_point {
+    double longitude;
+    double latitude;
+};
+
+/* Along a great circle, in meters. */
+double geo_distance(struct geo_point from, struct geo_point to);
+/* Between two parallels. */
+double geo_latitude_distance(double from, double to);
+/* The degrees of latitude that span so many meters. */
+double geo_latitude_span(double meters);
+/* The difference in longitude of two points on one parallel that are so many meters apart, and at
+ * least that of a point so far from it in any direction. 180 if the distance reaches a pole. */
+double geo_longitude_span(double meters, double latitude);
+
+#endif

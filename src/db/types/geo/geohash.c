@@ -1,0 +1,214 @@
+#include "db/types/geo/geohash.h"
+
+#include <math.h>
+#include <stdint.h>
+
+#define BITS_MAX 26
+/* Half of the equator on the Web Mercator map. */
+#define HALF_EQUATOR_M 20037726.37
+
+/* In a grid of 2^bits by 2^bits cells. A point on the eastern or northern bound has the index
+ * 2^bits, as in Redis. */
+struct cell {
+    int64_t column;
+    int64_t row;
+};
+
+static int64_t index_of(double degrees, double bound, int bits)
+{
+    return (int64_t)((degrees + bound) / (2 * bound) * (double)(INT64_C(1) << bits));
+}
+
+static double edge_of(int64_t index, double bound, int bits)
+{
+    return -bound + (double)index / (double)(INT64_C(1) << bits) * (2 * bound);
+}
+
+static double center_of(int64_t index, double bound)
+{
+    const double center =
+        (edge_of(index, bound, BITS_MAX) + edge_of(index + 1, bound, BITS_MAX)) / 2;
+    return center < bound ? center : bound;
+}
+
+static struct cell cell_of(struct geo_point point, double latitude_bound, int bits)
+{
+    return (struct cell){index_of(point.longitude, GEO_LONGITUDE_MAX, bits),
+                         index_of(point.latitude, latitude_bound, bits)};
+}
+
+/* Groups of 1, 2, 4 ... bits, with as many zeros between them. */
+static const uint64_t GROUPS[] = {0x5555555555555555, 0x3333333333333333, 0x0f0f0f0f0f0f0f0f,
+                                  0x00ff00ff00ff00ff, 0x0000ffff0000ffff, 0x00000000ffffffff};
+#define GROUP_STEPS 5
+
+/* Moves the bits of an index to the places 0, 2, 4 ... */
+static uint64_t spread_bits(int64_t index)
+{
+    uint64_t code = (uint64_t)index & ((UINT64_C(2) << BITS_MAX) - 1);
+#pragma GCC unroll 5
+    for (int i = GROUP_STEPS - 1; i >= 0; i--) {
+        code = (code | code << (1U << i)) & GROUPS[i];
+    }
+    return code;
+}
+
+static uint64_t interleave(struct cell cell)
+{
+    return spread_bits(cell.column) << 1 | spread_bits(cell.row);
+}
+
+/* Packs the bits 0, 2, 4 ... together. */
+static int64_t even_bits(uint64_t code)
+{
+    code &= GROUPS[0];
+#pragma GCC unroll 5
+    for (int i = 0; i < GROUP_STEPS; i++) {
+        code = (code | code >> (1U << i)) & GROUPS[i + 1];
+    }
+    return (int64_t)code;
+}
+
+double geohash_score(struct geo_point point)
+{
+    return (double)interleave(cell_of(point, GEO_LATITUDE_MAX, BITS_MAX));
+}
+
+struct geo_point geohash_point(double score)
+{
+    const uint64_t code = fabs(score) < 0x1p63 ? (uint64_t)(int64_t)score : 0;
+    return (struct geo_point){center_of(even_bits(code >> 1), GEO_LONGITUDE_MAX),
+                              center_of(even_bits(code), GEO_LATITUDE_MAX)};
+}
+
+void geohash_text(struct geo_point point, char out_text[GEOHASH_TEXT_SIZE])
+{
+    static const char digits[] = "0123456789bcdefghjkmnpqrstuvwxyz";
+    const uint64_t code = interleave(cell_of(point, 90, BITS_MAX));
+    for (int i = 0; i < GEOHASH_TEXT_SIZE - 1; i++) {
+        out_text[i] = digits[code >> (2 * BITS_MAX - 5 * (i + 1)) & 31];
+    }
+    out_text[GEOHASH_TEXT_SIZE - 1] = '0'; /* The 52 bits do not fill an eleventh digit. */
+}
+
+/* ---- shapes ---- */
+
+bool geo_shape_contains(const struct geo_shape *shape, struct geo_point point, double *out_distance)
+{
+    const struct geo_point abreast = {shape->center.longitude, point.latitude};
+    if (shape->is_box &&
+        (geo_latitude_distance(point.latitude, shape->center.latitude) > shape->half_height ||
+         geo_distance(point, abreast) > shape->half_width)) {
+        return false;
+    }
+    *out_distance = geo_distance(shape->center, point);
+    return shape->is_box || *out_distance <= shape->half_width;
+}
+
+/* The cells [first, last] that the bounding box of a shape touches. Columns wrap around. */
+struct extent {
+    struct cell center;
+    struct cell first;
+    struct cell last;
+    int bits;
+};
+
+static struct extent extent_of(const struct geo_shape *shape, int bits)
+{
+    const struct geo_point center = shape->center;
+    const double height = geo_latitude_span(shape->half_height);
+    const double width =
+        geo_longitude_span(shape->half_width, fabs(center.latitude) + (shape->is_box ? height : 0));
+    /* One turn is added so that the index is rounded down. */
+    const struct geo_point first = {center.longitude - width + 360,
+                                    fmax(center.latitude - height, -GEO_LATITUDE_MAX)};
+    const struct geo_point last = {center.longitude + width,
+                                   fmin(center.latitude + height, GEO_LATITUDE_MAX)};
+    struct extent extent = {cell_of(center, GEO_LATITUDE_MAX, bits),
+                            cell_of(first, GEO_LATITUDE_MAX, bits),
+                            cell_of(last, GEO_LATITUDE_MAX, bits), bits};
+    extent.first.column -= INT64_C(1) << bits;
+    if (extent.first.column > extent.center.column) {
+        extent.first.column = extent.center.column;
+    }
+    return extent;
+}
+
+static bool is_within_neighbors(const struct extent *extent)
+{
+    return extent->center.column - extent->first.column <= 1 &&
+           extent->last.column - extent->center.column <= 1 &&
+           extent->center.row - extent->first.row <= 1 &&
+           extent->last.row - extent->center.row <= 1;
+}
+
+/* The grid that Redis tries first. Unsorted results are in the order of its cells. */
+static int first_bits(const struct geo_shape *shape)
+{
+    const double width = shape->half_width;
+    const double height = shape->half_height;
+    const double latitude = fabs(shape->center.latitude);
+    double reach = shape->is_box ? sqrt(width * width + height * height) : width;
+    int bits = -1 - (latitude > 66) - (latitude > 80);
+    for (; reach < HALF_EQUATOR_M && bits < BITS_MAX; bits++) {
+        reach *= 2;
+    }
+    return bits > 1 ? bits : 1;
+}
+
+struct cover {
+    struct geo_range *ranges;
+    size_t count;
+    int bits;
+};
+
+static void add_range(struct cover *cover, struct cell cell)
+{
+    const int shift = 2 * (BITS_MAX - cover->bits);
+    const uint64_t code = interleave(cell);
+    const struct geo_range range = {(double)(code << shift), (double)((code + 1) << shift)};
+    for (size_t i = 0; i < cover->count; i++) {
+        if (cover->ranges[i].from == range.from) {
+            return;
+        }
+    }
+    cover->ranges[cover->count++] = range;
+}
+
+/* A cell at the edge brings those beyond it, which hold the points that lie on the bound. */
+static void add_cell(struct cover *cover, struct cell cell)
+{
+    const int64_t size = INT64_C(1) << cover->bits;
+    cell.column = (cell.column + size) % size;
+    const bool is_at_date_line = cell.column == 0 || cell.column == size - 1;
+    for (int64_t row = cell.row; row <= (cell.row == size - 1 ? size : cell.row); row++) {
+        add_range(cover, (struct cell){cell.column, row});
+        if (is_at_date_line) {
+            add_range(cover, (struct cell){size, row});
+        }
+    }
+}
+
+size_t geo_shape_cover(const struct geo_shape *shape, struct geo_range out_ranges[GEO_RANGES_MAX])
+{
+    static const struct cell steps[] = {{0, 0}, {0, 1},  {0, -1}, {1, 0},  {-1, 0},
+                                        {1, 1}, {-1, 1}, {1, -1}, {-1, -1}};
+    struct extent extent = extent_of(shape, first_bits(shape));
+    while (extent.bits > 1 && !is_within_neighbors(&extent)) {
+        extent = extent_of(shape, extent.bits - 1);
+    }
+    /* In the coarsest grid, the row beyond the northern bound is no neighbor of the first one. */
+    if (extent.bits == 1 && extent.center.row == 2) {
+        extent.center.row = 1;
+    }
+    struct cover cover = {.ranges = out_ranges, .bits = extent.bits};
+    for (size_t i = 0; i < sizeof steps / sizeof steps[0]; i++) {
+        const struct cell cell = {extent.center.column + steps[i].column,
+                                  extent.center.row + steps[i].row};
+        if (cell.column >= extent.first.column && cell.column <= extent.last.column &&
+            cell.row >= extent.first.row && cell.row <= extent.last.row) {
+            add_cell(&cover, cell);
+        }
+    }
+    return cover.count;
+}

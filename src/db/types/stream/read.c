@@ -1,0 +1,331 @@
+/* XREAD and XREADGROUP, as they are when they need not or cannot wait. */
+#include "base/err.h"
+#include "db/machine/machine_private.h"
+#include "db/machine/notify.h"
+#include "db/parse.h"
+#include "db/text/timeout.h"
+#include "db/types/stream/group.h"
+
+struct reading {
+    struct stream_group group;
+    struct stream_name consumer;
+    const struct bytes *keys; /* Their ids follow them. */
+    size_t key_count;
+    int64_t count_max; /* For each stream; 0 or less = any number. */
+    struct machine *machine;
+    struct buf served; /* The reply for each stream that has one. */
+    size_t served_count;
+    size_t delivered; /* To the group, from all streams. */
+    bool is_for_group;
+    bool reads_batches; /* As before cluster version 3. */
+    bool is_full;       /* An entry had no room in the reply. */
+    bool has_group;
+    bool skips_pending; /* NOACK. */
+    bool only_registers;
+};
+
+static bool refuse_in_xread(const char *option, struct buf *error)
+{
+    reply_error(error, "ERR",
+                "The %s option is only supported by XREADGROUP. You called XREAD instead.", option);
+    return false;
+}
+
+/* The option at args[*at]; moves *at behind it. */
+static bool parse_option(const struct request *request,
+                         size_t *at,
+                         struct reading *reading,
+                         struct buf *error)
+{
+    const struct bytes *words = request->args + *at;
+    const size_t left = request->arg_count - *at;
+    if (left >= 2 && bytes_equal_word(words[0], "BLOCK")) {
+        uint64_t timeout_ms = 0;
+        *at += 2;
+        return parse_timeout_ms(words[1], &timeout_ms, error);
+    }
+    if (left >= 2 && bytes_equal_word(words[0], "COUNT")) {
+        *at += 2;
+        return parse_integer(words[1], &reading->count_max, error);
+    }
+    if (left >= 3 && bytes_equal_word(words[0], "GROUP")) {
+        *at += 3;
+        reading->has_group = true;
+        return reading->is_for_group ? parse_stream_name(words[1], &reading->group.name, error) &&
+                                           parse_stream_name(words[2], &reading->consumer, error)
+                                     : refuse_in_xread("GROUP", error);
+    }
+    if (bytes_equal_word(words[0], "NOACK")) {
+        *at += 1;
+        reading->skips_pending = true;
+        return reading->is_for_group || refuse_in_xread("NOACK", error);
+    }
+    if (left < 2 || !bytes_equal_word(words[0], "STREAMS")) {
+        return parse_syntax_error(error);
+    }
+    *at += left;
+    reading->keys = words + 1;
+    reading->key_count = left / 2;
+    if (left % 2 == 0 && reading->machine->follows_version_4) {
+        reply_error(
+            error, "ERR",
+            "Unbalanced '%s' list of streams: for each stream key an ID or '%c' must be specified.",
+            reading->is_for_group ? "xreadgroup" : "xread", reading->is_for_group ? '>' : '$');
+        return false;
+    }
+    return left % 2 == 1 || parse_refuse(error, "Unbalanced XREAD list of streams: for each stream "
+                                                "key an ID or '$' must be specified.");
+}
+
+static bool wants_last_entry(const struct reading *reading, size_t i)
+{
+    return reading->machine->follows_version_4 &&
+           bytes_equal_word(reading->keys[reading->key_count + i], "+");
+}
+
+/* "$", "+" and ">" become the greatest id: nothing is after it, and a group takes it to mean its
+ * own position. */
+static bool parse_after(const struct reading *reading,
+                        size_t i,
+                        stream_id *out_id,
+                        struct buf *error)
+{
+    const struct bytes text = reading->keys[reading->key_count + i];
+    *out_id = STREAM_ID_MAX;
+    if (bytes_equal_word(text, "$") || wants_last_entry(reading, i)) {
+        if (reading->is_for_group) {
+            reply_error(error, "ERR",
+                        "The %c ID is meaningless in the context of XREADGROUP: you want to read "
+                        "the history of this consumer by specifying a proper ID, or use the > ID "
+                        "to get new messages. The %c ID would just return an empty result set.",
+                        text.data[0], text.data[0]);
+        }
+        return !reading->is_for_group;
+    }
+    if (bytes_equal_word(text, ">")) {
+        return reading->is_for_group ||
+               parse_refuse(error, "The > ID can be specified only when calling XREADGROUP using "
+                                   "the GROUP <group> <consumer> option.");
+    }
+    return parse_stream_id(text, out_id, error);
+}
+
+static bool parse_reading(const struct request *request, struct reading *reading, struct buf *error)
+{
+    for (size_t at = 0; at < request->arg_count;) {
+        if (!parse_option(request, &at, reading, error)) {
+            return false;
+        }
+    }
+    if (reading->keys == NULL) {
+        return parse_syntax_error(error);
+    }
+    if (reading->is_for_group && !reading->has_group) {
+        return parse_refuse(error, "Missing GROUP option for XREADGROUP");
+    }
+    stream_id id = 0;
+    for (size_t i = 0; i < reading->key_count; i++) {
+        if (!parse_after(reading, i, &id, error)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* The entries of one stream, as they are collected. */
+struct batch {
+    struct buf entries;
+    size_t count;
+};
+
+static bool has_room(const struct reading *reading, const struct batch *batch)
+{
+    const size_t size = buf_size(&reading->served) + buf_size(&batch->entries);
+    if (reading->count_max > 0 && batch->count >= (uint64_t)reading->count_max) {
+        return false;
+    }
+    if (!meter_fits_reply(reading->machine, size)) {
+        return false;
+    }
+    if (!reading->reads_batches) {
+        return !reading->is_full && size <= REPLY_SIZE_MAX; /* Then the reply becomes an error. */
+    }
+    return size < STREAM_BATCH_BYTES &&
+           (!reading->is_for_group || reading->delivered + batch->count < STREAM_BATCH_MAX);
+}
+
+/* False when the entry has no room in the reply to a group. */
+static bool add_entry(struct stream *stream,
+                      struct reading *reading,
+                      const struct stream_entry *entry,
+                      struct batch *batch)
+{
+    const size_t before = buf_size(&batch->entries);
+    reply_stream_entry(stream, entry, &batch->entries);
+    reading->is_full =
+        reading->is_for_group && !reading->reads_batches &&
+        buf_size(&reading->served) + buf_size(&batch->entries) > STREAM_DELIVERY_BYTES;
+    if (reading->is_full) {
+        buf_chop_to(&batch->entries, before);
+    }
+    return !reading->is_full;
+}
+
+static void read_after(struct stream *stream,
+                       const struct reading *reading,
+                       stream_id after,
+                       struct batch *batch)
+{
+    const struct stream_ranks ranks = stream_entries_after(stream, after);
+    struct stream_entry entry;
+    while (ranks.from + batch->count < ranks.end && has_room(reading, batch) &&
+           stream_entry_at(stream, ranks.from + batch->count, &entry)) {
+        reply_stream_entry(stream, &entry, &batch->entries);
+        batch->count++;
+    }
+}
+
+static void deliver_new(struct stream *stream, struct reading *reading, struct batch *batch)
+{
+    struct stream_group *group = &reading->group;
+    const struct stream_ranks ranks = stream_entries_after(stream, group->last_id);
+    if (ranks.from == ranks.end || reading->only_registers) {
+        return;
+    }
+    const stream_id first_id = stream_first_id(stream);
+    struct stream_pending pending = {
+        .delivered_ms = stream_now_ms(stream), .deliveries = 1, .owner = reading->consumer};
+    struct stream_entry entry;
+    while (has_room(reading, batch) && stream_entry_at(stream, ranks.from + batch->count, &entry) &&
+           add_entry(stream, reading, &entry, batch)) {
+        batch->count++;
+        stream_group_advance(stream, first_id, entry.id, group);
+        if (!reading->skips_pending) {
+            pending.id = entry.id;
+            stream_pending_put(stream, group, &pending);
+        }
+    }
+    stream_group_put(stream, group);
+}
+
+/* Delivers the consumer's pending entries again. */
+static void deliver_history(struct stream *stream,
+                            struct reading *reading,
+                            stream_id after,
+                            struct batch *batch)
+{
+    const struct pending_run run =
+        stream_pending_in(stream, &reading->group, &reading->consumer,
+                          (struct stream_interval){after + 1, STREAM_ID_MAX});
+    struct stream_pending pending;
+    for (; has_room(reading, batch) && stream_pending_at(stream, &run, batch->count, &pending);
+         batch->count++) {
+        struct stream_entry entry;
+        if (stream_entry_find(stream, pending.id, &entry)) {
+            if (!add_entry(stream, reading, &entry, batch)) {
+                return;
+            }
+            pending.delivered_ms = stream_now_ms(stream);
+            pending.deliveries += pending.deliveries < INT64_MAX ? 1 : 0;
+            stream_pending_put(stream, &reading->group, &pending);
+        } else {
+            reply_array(&batch->entries, 2);
+            reply_stream_id(&batch->entries, pending.id);
+            reply_nil_array(&batch->entries);
+        }
+    }
+}
+
+static void note_consumer(struct stream *stream,
+                          const struct reading *reading,
+                          bool is_served,
+                          bool has_new_pending)
+{
+    if (reading->machine->follows_version_4 && !has_new_pending) {
+        stream_consumer_see(stream, &reading->group, &reading->consumer);
+    } else if (is_served) {
+        stream_consumer_touch(stream, &reading->group, &reading->consumer);
+    }
+}
+
+static void serve(struct stream *stream, struct reading *reading, stream_id after)
+{
+    const bool is_history = reading->is_for_group && after < STREAM_ID_MAX;
+    struct batch batch = {0};
+    if (!has_room(reading, &batch)) {
+        return; /* Left out, because an empty history would say that nothing is pending. */
+    }
+    if (is_history) {
+        deliver_history(stream, reading, after, &batch);
+    } else if (reading->is_for_group) {
+        deliver_new(stream, reading, &batch);
+    } else {
+        read_after(stream, reading, after, &batch);
+    }
+    const bool is_served = batch.count > 0 || (is_history && !reading->is_full);
+    if (is_served) {
+        reply_entry(&reading->served);
+        reply_bulk(&reading->served, stream->key);
+        reply_array(&reading->served, batch.count);
+        stream_move_replies(reading->machine, &reading->served, &batch.entries);
+        reading->served_count++;
+        reading->delivered += batch.count;
+    }
+    if (reading->is_for_group) {
+        const bool has_new_pending = batch.count > 0 && !is_history && !reading->skips_pending;
+        note_consumer(stream, reading, is_served, has_new_pending);
+    }
+    buf_deinit(&batch.entries);
+}
+
+/* Opens each stream, and serves it if asked to. Stops at an error, which is replied. */
+static int visit_streams(struct machine *machine,
+                         struct reading *reading,
+                         bool serves,
+                         struct buf *reply)
+{
+    const size_t start = buf_size(reply);
+    int err = Q_OK;
+    for (size_t i = 0; i < reading->key_count && err == Q_OK && buf_size(reply) == start; i++) {
+        struct stream stream;
+        stream_id after = 0;
+        if (stream_open(&stream, machine, reading->keys[i], reply) &&
+            (!reading->is_for_group ||
+             stream_group_require(&stream, &reading->group, NO_KEY_OR_GROUP_TO_READ, reply)) &&
+            serves && parse_after(reading, i, &after, reply)) {
+            const bool reads_last = wants_last_entry(reading, i) && stream_length(&stream) > 0;
+            serve(&stream, reading, reads_last ? stream_top_id(&stream) - 1 : after);
+        }
+        err = stream_close(&stream);
+    }
+    return err;
+}
+
+int stream_read(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    struct reading reading = {.machine = machine,
+                              .is_for_group = op_writes(request->op),
+                              .reads_batches = !machine->follows_version_3,
+                              .only_registers = request->a == XREADGROUP_ONLY_REGISTERS};
+    if (!parse_reading(request, &reading, reply)) {
+        return Q_OK;
+    }
+    const size_t start = buf_size(reply);
+    int err = Q_OK;
+    if (reading.is_for_group) {
+        notify_no_event(machine);
+        /* Nothing may be delivered from one stream if another one is refused. */
+        err = reading.key_count > 1 ? visit_streams(machine, &reading, false, reply) : Q_OK;
+    }
+    if (err == Q_OK && buf_size(reply) == start) {
+        err = visit_streams(machine, &reading, true, reply);
+    }
+    if (err == Q_OK && buf_size(reply) == start && reading.served_count == 0) {
+        reply_nil_array(reply);
+    } else if (err == Q_OK && buf_size(reply) == start) {
+        reply_entries(reply, reading.served_count);
+        stream_move_replies(machine, reply, &reading.served);
+    }
+    buf_deinit(&reading.served);
+    return err;
+}

@@ -1,0 +1,327 @@
+#include "db/types/string/string_value.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "base/inline.h"
+#include "base/min_max.h"
+#include "base/os/heap.h"
+#include "db/collection/rows.h"
+#include "db/types/work.h"
+
+/* With the small pages of tests and simulations, so that their short values reach the chunks. */
+#define STRING_FLAT_MAX_IN_TESTS 16
+/* A large reply is checked against the memory limit in steps of this size. */
+#define REPLY_STEP ((size_t)256 * 1024)
+
+int string_open(struct machine *machine, struct bytes key, struct string *out_string)
+{
+    struct string *string = out_string;
+    *string = (struct string){.machine = machine, .key = key};
+    const int err = value_read(machine, key, &string->value);
+    if (err != Q_OK || !string->value.exists) {
+        return err;
+    }
+    if (string->value.type != VALUE_STRING_TREE) {
+        string->is_wrong_type = string->value.type != VALUE_STRING;
+        string->size = string->is_wrong_type ? 0 : string->value.contents.size;
+        return Q_OK;
+    }
+    struct value borrowed = string->value;
+    borrowed.is_pinned = false;
+    string->chunks = heap_alloc(sizeof *string->chunks);
+    collection_open_value(&string->chunks->collection, machine, key, VALUE_STRING_TREE, &borrowed);
+    string->size = chunks_size(&string->chunks->collection);
+    return string->chunks->collection.err;
+}
+
+void string_close(struct string *string)
+{
+    if (string->chunks != NULL) {
+        (void)chunks_close(string->chunks); /* Each call has returned its error. */
+        heap_free(string->chunks);
+    }
+    value_release(string->machine, &string->value);
+    buf_deinit(&string->bytes);
+}
+
+/* Makes `bytes` the whole edited string. */
+Q_NOINLINE static void expand_patch(struct string *string)
+{
+    struct buf patch = string->bytes;
+    string->bytes = (struct buf){0};
+    buf_append(&string->bytes, string->value.contents);
+    memcpy(string->bytes.data + string->patch_offset, patch.data, buf_size(&patch));
+    string->has_only_patch = false;
+    buf_deinit(&patch);
+}
+
+static struct bytes flat_bytes(struct string *string)
+{
+    if (string->has_only_patch) {
+        expand_patch(string);
+    }
+    return string->is_edited ? buf_bytes(&string->bytes)
+                             : bytes_of(string->value.contents.data, string->size);
+}
+
+int string_view(struct string *string, size_t offset, size_t size, struct bytes *out_part)
+{
+    if (string->chunks == NULL) {
+        *out_part = bytes_part(flat_bytes(string), offset, size);
+        return Q_OK;
+    }
+    const size_t left = offset < string->size ? string->size - offset : 0;
+    buf_clear(&string->bytes);
+    if (left > 0 && size > 0) {
+        chunks_read(string->chunks, offset, size < left ? size : left, &string->bytes);
+    }
+    *out_part = buf_bytes(&string->bytes);
+    work_add(string->machine, 0, out_part->size);
+    return string->chunks->collection.err;
+}
+
+int string_equals(struct string *string, struct bytes other, bool *out_is_equal)
+{
+    struct bytes all = {0};
+    const bool may_be = string->value.exists && string->size == other.size;
+    const int err = may_be ? string_view(string, 0, string->size, &all) : Q_OK;
+    *out_is_equal = may_be && bytes_equal(all, other);
+    return err;
+}
+
+int string_next_piece(struct string *string, size_t offset, struct string_piece *out_piece)
+{
+    Q_CHECK(!string->is_edited);
+    *out_piece = (struct string_piece){.offset = string->size};
+    if (offset >= string->size) {
+        return Q_OK;
+    }
+    if (string->chunks == NULL) {
+        const size_t size = CHUNK_SIZE - offset % CHUNK_SIZE;
+        *out_piece = (struct string_piece){offset, bytes_part(flat_bytes(string), offset, size)};
+        return Q_OK;
+    }
+    struct collection *collection = &string->chunks->collection;
+    struct string_piece chunk;
+    for (uint64_t rank = chunks_rank_of(collection, offset);
+         collection->err == Q_OK && chunks_piece_at(collection, rank, &chunk); rank++) {
+        const size_t from = max_u64(offset, chunk.offset);
+        if (from < chunk.offset + chunk.bytes.size) {
+            *out_piece = (struct string_piece){
+                from, bytes_part(chunk.bytes, from - chunk.offset, CHUNK_SIZE)};
+            work_add(string->machine, WORK_LOOKUP, chunk.bytes.size);
+            break;
+        }
+    }
+    return collection->err;
+}
+
+Q_NOINLINE bool large_bitmap_fits_reply(const struct machine *machine,
+                                        size_t size,
+                                        struct buf *reply)
+{
+    const size_t limit = machine->is_applying ? WRITE_REPLY_SIZE_MAX : REPLY_SIZE_MAX;
+    if (size >= limit) {
+        reply_error(reply, "TOOBIG",
+                    "%zu bytes of a bitmap do not fit into a reply of %zu MiB; read it in parts "
+                    "with GETRANGE",
+                    size, limit >> 20);
+    }
+    return size < limit;
+}
+
+/* Reads straight into the reply, which saves a copy. */
+Q_NOINLINE static int reply_large_part(struct string *string,
+                                       size_t offset,
+                                       size_t size,
+                                       struct buf *reply)
+{
+    int err = Q_OK;
+    work_add(string->machine, 0, size);
+    reply_bulk_head(reply, size);
+    for (size_t done = 0; done < size && err == Q_OK; done += REPLY_STEP) {
+        chunks_read(string->chunks, offset + done, min_u64(size - done, REPLY_STEP), reply);
+        err = meter_fits(string->machine, 0) ? Q_OK : Q_ENOMEM;
+    }
+    /* A missing page does not end the loop, so that a trial run finds all of them at once. */
+    return err == Q_OK ? string->chunks->collection.err : err;
+}
+
+int reply_string_part(struct string *string, size_t offset, size_t size, struct buf *reply)
+{
+    if (is_large_bitmap(size)) {
+        return reply_large_part(string, offset, size, reply);
+    }
+    struct bytes part = {0};
+    const int err = string_view(string, offset, size, &part);
+    reply_bulk(reply, part);
+    return err;
+}
+
+int reply_string(struct string *string, struct buf *reply)
+{
+    if (!string->value.exists || string->is_wrong_type) {
+        reply_nil(reply);
+        return Q_OK;
+    }
+    return reply_string_part(string, 0, string->size, reply);
+}
+
+void string_use_chunks(struct string *string)
+{
+    if (string->chunks != NULL) {
+        return;
+    }
+    struct chunks *chunks = heap_alloc(sizeof *chunks);
+    /* As if there were no key: saving it overwrites the row. */
+    collection_open_value(&chunks->collection, string->machine, string->key, VALUE_STRING_TREE,
+                          &(struct value){0});
+    chunks->collection.expires_ms = string->value.expires_ms;
+    chunks_patch(chunks, 0, flat_bytes(string), string->size);
+    string->chunks = chunks;
+}
+
+static void patch_flat(struct string *string, size_t offset, struct bytes part, size_t size)
+{
+    if (!string->is_edited && size == string->size && part.size > 0) {
+        buf_append(&string->bytes, part);
+        string->patch_offset = offset;
+        string->has_only_patch = true;
+        return;
+    }
+    if (string->has_only_patch) {
+        expand_patch(string);
+    }
+    (void)buf_reserve(&string->bytes, size + 1 - buf_size(&string->bytes));
+    if (!string->is_edited) {
+        buf_append(&string->bytes, string->value.contents);
+    }
+    buf_append_zeros(&string->bytes, size - string->size);
+    if (part.size > 0) {
+        memcpy(string->bytes.data + offset, part.data, part.size);
+    }
+}
+
+int string_patch(struct string *string, size_t offset, struct bytes part)
+{
+    const struct machine *machine = string->machine;
+    const size_t size = offset + part.size > string->size ? offset + part.size : string->size;
+    const size_t flat_max = machine->purge_max > 0 ? STRING_FLAT_MAX_IN_TESTS : STRING_FLAT_MAX;
+    Q_CHECK(size <= BITMAP_SIZE_MAX);
+    if (size > flat_max && (machine_has_trees(machine) || is_large_bitmap(size))) {
+        string_use_chunks(string);
+    }
+    if (string->chunks != NULL) {
+        chunks_patch(string->chunks, offset, part, size);
+    } else {
+        patch_flat(string, offset, part, size);
+    }
+    string->size = size;
+    string->is_edited = true;
+    return string->chunks != NULL ? string->chunks->collection.err : Q_OK;
+}
+
+Q_NOINLINE static int save_patch(struct string *string)
+{
+    const struct bytes patch = buf_bytes(&string->bytes);
+    struct bytes contents = string->value.contents;
+    const int err = string_store_to_edit(string, &contents);
+    if (err == Q_OK) {
+        const struct bytes part = bytes_of(contents.data + string->patch_offset, patch.size);
+        memcpy(overlay_edit(&string->machine->overlay, part), patch.data, patch.size);
+    }
+    return err;
+}
+
+int string_save(struct string *string)
+{
+    if (!string->is_edited) {
+        return Q_OK;
+    }
+    if (string->chunks == NULL) {
+        return string->has_only_patch ? save_patch(string)
+                                      : string_replace(string, buf_bytes(&string->bytes));
+    }
+    if (string->value.type == VALUE_STRING) {
+        /* The new collection registers the expiry itself. */
+        expiry_move(string->machine, string->key, string->value.expires_ms, 0);
+    }
+    chunks_save(string->chunks, string->size);
+    return string->chunks->collection.err;
+}
+
+Q_NOINLINE int string_replace(struct string *string, struct bytes contents)
+{
+    const struct value *old = &string->value;
+    if (old->exists && old->type == VALUE_STRING_TREE) {
+        const int err = collection_discard(string->machine, old->contents);
+        if (err != Q_OK) {
+            return err;
+        }
+    }
+    string_write(string->machine, string->key, contents, old->expires_ms);
+    string->is_edited = false;
+    string->has_only_patch = false;
+    return Q_OK;
+}
+
+int string_store_to_edit(struct string *string, struct bytes *contents)
+{
+    const int err = string_replace(string, *contents);
+    if (err == Q_OK) {
+        const struct bytes row = overlay_last_value(&string->machine->overlay);
+        contents->data = row.data + row.size - contents->size;
+    }
+    return err;
+}
+
+int string_run(struct machine *machine,
+               struct bytes key,
+               string_fn work,
+               const void *parsed,
+               struct buf *reply)
+{
+    struct string string;
+    int err = string_open(machine, key, &string);
+    if (err == Q_OK && string.is_wrong_type) {
+        reply_wrong_type(reply);
+    } else if (err == Q_OK) {
+        err = work(&string, parsed, reply);
+        err = err == Q_OK ? string_save(&string) : err;
+    }
+    string_close(&string);
+    return err;
+}
+
+bool string_size_fits(const struct machine *machine, uint64_t size, struct buf *reply)
+{
+    if (size > VALUE_SIZE_MAX) {
+        reply_error(reply, "TOOBIG", "the value would exceed %zu bytes%s", VALUE_SIZE_MAX,
+                    machine->follows_version_3 ? " (the largest value-size-max)" : "");
+    }
+    return size <= VALUE_SIZE_MAX;
+}
+
+bool bitmap_size_fits(const struct machine *machine,
+                      const struct request *request,
+                      uint64_t size,
+                      struct buf *reply)
+{
+    if (request->a == 0) {
+        return string_size_fits(machine, size, reply);
+    }
+    const size_t limit = min_u64((uint64_t)request->a, BITMAP_SIZE_MAX);
+    if (size > limit) {
+        reply_error(reply, "TOOBIG", "the value would exceed %zu bytes (bitmap-size-max)", limit);
+    }
+    return size <= limit;
+}
+
+bool bitmap_edits_fit(size_t chunk_count, struct buf *reply)
+{
+    if (chunk_count > COMMAND_CHUNKS_MAX) {
+        reply_error(reply, "TOOBIG", "one command may write to %zu chunks of 4 KiB; split it",
+                    COMMAND_CHUNKS_MAX);
+    }
+    return chunk_count <= COMMAND_CHUNKS_MAX;
+}

@@ -1,0 +1,186 @@
+/* ZPOPMIN, ZPOPMAX, ZMPOP, and their blocking forms as they act when they need not wait. */
+#include "base/err.h"
+#include "db/machine/notify.h"
+#include "db/parse.h"
+#include "db/text/timeout.h"
+#include "db/types/zset/zset.h"
+
+enum pop_form {
+    POP_FLAT,  /* [member, score] */
+    POP_PAIRS, /* Pairs of member and score. */
+    POP_KEYED, /* [key, member, score] */
+    POP_NESTED /* [key, [[member, score] ...]] */
+};
+
+struct pop {
+    const struct bytes *keys; /* The first that has members is popped from. */
+    size_t key_count;
+    bool from_max;
+    int64_t count;
+    enum pop_form form;
+};
+
+static void reply_head(const struct pop *pop, struct bytes key, uint64_t count, struct buf *reply)
+{
+    switch (pop->form) {
+    case POP_FLAT: reply_array(reply, 2); break;
+    case POP_PAIRS: zset_reply_head(reply, count, true); break;
+    case POP_KEYED:
+        reply_array(reply, 3);
+        reply_bulk(reply, key);
+        break;
+    case POP_NESTED:
+        reply_array(reply, 2);
+        reply_bulk(reply, key);
+        zset_reply_head(reply, count, false);
+        break;
+    }
+}
+
+static void pop_members(struct zset *zset,
+                        struct bytes key,
+                        const struct pop *pop,
+                        struct buf *reply)
+{
+    const uint64_t total = zset_count(zset);
+    const uint64_t count = (uint64_t)pop->count < total ? (uint64_t)pop->count : total;
+    const size_t start = buf_size(reply);
+    reply_head(pop, key, count, reply);
+    struct zset_member member;
+    for (uint64_t i = 0; i < count && zset_at(zset, pop->from_max ? total - 1 - i : i, &member);
+         i++) {
+        if (pop->form == POP_NESTED) {
+            reply_array(reply, 2);
+        }
+        zset_reply_member(zset->machine, reply, member, true);
+        if (buf_size(reply) - start > WRITE_REPLY_SIZE_MAX) {
+            buf_chop_to(reply, start);
+            reply_error(reply, "TOOBIG",
+                        "the reply would have more than %zu bytes; pop fewer members",
+                        WRITE_REPLY_SIZE_MAX);
+            return;
+        }
+    }
+    if (count > 0) {
+        zset_remove_span(zset, pop->from_max ? (struct zset_span){total - count, total}
+                                             : (struct zset_span){0, count});
+        notify_event(zset->machine, pop->from_max ? "zpopmax" : "zpopmin", key);
+        zset_save(zset);
+    }
+}
+
+static int pop_first(struct machine *machine, const struct pop *pop, struct buf *reply)
+{
+    for (size_t i = 0; i < pop->key_count; i++) {
+        struct zset zset;
+        const bool is_open = zset_open(&zset, machine, pop->keys[i], reply);
+        const bool has_members = is_open && zset_count(&zset) > 0;
+        if (has_members) {
+            pop_members(&zset, pop->keys[i], pop, reply);
+        }
+        const int err = zset_close(&zset);
+        if (err != Q_OK || !is_open || has_members) {
+            return err;
+        }
+    }
+    if (pop->form == POP_FLAT || pop->form == POP_PAIRS) {
+        reply_array(reply, 0);
+    } else {
+        reply_nil_array(reply);
+    }
+    return Q_OK;
+}
+
+static int pop_one_key(struct machine *machine,
+                       const struct request *request,
+                       bool from_max,
+                       struct buf *reply)
+{
+    struct pop pop = {.keys = request->args,
+                      .key_count = 1,
+                      .from_max = from_max,
+                      .count = 1,
+                      .form = request->arg_count > 1 ? POP_PAIRS : POP_FLAT};
+    const bool is_good =
+        request->arg_count == 1 ||
+        (request->arg_count == 2
+             ? parse_count(request->args[1], "value is out of range, must be positive", &pop.count,
+                           reply)
+             : parse_syntax_error(reply));
+    return is_good ? pop_first(machine, &pop, reply) : Q_OK;
+}
+
+int zset_zpopmin(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    return pop_one_key(machine, request, false, reply);
+}
+
+int zset_zpopmax(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    return pop_one_key(machine, request, true, reply);
+}
+
+static int pop_any_key(struct machine *machine,
+                       const struct request *request,
+                       bool from_max,
+                       struct buf *reply)
+{
+    const struct pop pop = {.keys = request->args,
+                            .key_count = request->arg_count - 1,
+                            .from_max = from_max,
+                            .count = 1,
+                            .form = POP_KEYED};
+    uint64_t timeout_ms = 0;
+    return parse_timeout(request->args[pop.key_count], &timeout_ms, reply)
+               ? pop_first(machine, &pop, reply)
+               : Q_OK;
+}
+
+int zset_bzpopmin(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    return pop_any_key(machine, request, false, reply);
+}
+
+int zset_bzpopmax(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    return pop_any_key(machine, request, true, reply);
+}
+
+/* numkeys key [key ...] MIN | MAX [COUNT count], from args[at] on. */
+static bool parse_multi_pop(const struct request *request,
+                            size_t at,
+                            struct pop *pop,
+                            struct buf *error)
+{
+    static const char bad_count[] = "count should be greater than 0";
+    *pop = (struct pop){.keys = request->args + at + 1, .count = 1, .form = POP_NESTED};
+    if (!parse_key_count(request, at, "numkeys should be greater than 0", &pop->key_count, error)) {
+        return false;
+    }
+    const struct bytes *rest = pop->keys + pop->key_count;
+    const size_t left = request->arg_count - at - 1 - pop->key_count;
+    pop->from_max = left > 0 && bytes_equal_word(rest[0], "MAX");
+    if (left == 0 || !(pop->from_max || bytes_equal_word(rest[0], "MIN"))) {
+        return parse_syntax_error(error);
+    }
+    const bool has_count = left >= 3 && bytes_equal_word(rest[1], "COUNT");
+    if (has_count && (!bytes_to_int64(rest[2], &pop->count) || pop->count < 1)) {
+        return parse_refuse(error, bad_count);
+    }
+    return left == (has_count ? 3 : 1) || parse_syntax_error(error);
+}
+
+int zset_zmpop(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    struct pop pop;
+    return parse_multi_pop(request, 0, &pop, reply) ? pop_first(machine, &pop, reply) : Q_OK;
+}
+
+int zset_bzmpop(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    struct pop pop;
+    uint64_t timeout_ms = 0;
+    const bool is_good = parse_multi_pop(request, 1, &pop, reply) &&
+                         parse_timeout(request->args[0], &timeout_ms, reply);
+    return is_good ? pop_first(machine, &pop, reply) : Q_OK;
+}

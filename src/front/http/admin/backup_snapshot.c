@@ -1,0 +1,454 @@
+#include "front/http/admin/backup_snapshot.h"
+
+#include "base/backup/record.h"
+#include "base/check.h"
+#include "base/err.h"
+#include "base/os/heap.h"
+#include "base/text/base64.h"
+#include "base/text/text.h"
+#include "front/acl/http_access.h"
+#include "front/http/admin/outdated_backup.h"
+#include "front/http/answer.h"
+#include "front/http/json_text.h"
+#include "front/http/keys/options.h"
+#include "front/http/routes.h"
+#include "node/control/backup/backup_snapshot.h"
+#include "node/router/cross_shard/pause.h"
+#include "node/router/keyspaces.h"
+
+/* A pause lasts at most so long, and so much longer for each shard that is to be cut. Its caller
+ * may multiply that. */
+#define PAUSE_MS           3000
+#define PAUSE_MS_PER_SHARD 20
+#define PAUSE_FACTOR_MAX   16
+/* Enough for PLACE_RANGES_MAX in base64. */
+#define RANGES_BODY_MAX ((size_t)1024 * 1024)
+
+/* What a connection waits for: one of the three. */
+struct http_cut {
+    struct http_session *http; /* Borrowed: its owner. */
+    bool is_opening;
+    struct cut_opening opening;
+    uint16_t *passed; /* Owned: for `opening`. */
+    struct cut_page page;
+    struct write_pause pause;
+};
+
+void http_cut_free(struct http_cut *cut)
+{
+    if (cut == NULL) {
+        return;
+    }
+    if (cut->pause.done != NULL) {
+        node_pause_cancel(cut->http->session->front->node->router, &cut->pause);
+    } else if (cut->is_opening) {
+        node_cut_open_cancel(&cut->opening);
+    } else {
+        node_cut_read_cancel(&cut->page);
+    }
+    heap_free(cut->passed);
+    heap_free(cut);
+}
+
+/* The session waits from here on, perhaps not for long. */
+static struct http_cut *begin(struct http_session *http, bool is_opening)
+{
+    struct http_cut *cut = heap_alloc(sizeof *cut);
+    cut->http = http;
+    cut->is_opening = is_opening;
+    http->cut = cut;
+    http->is_waiting = true;
+    return cut;
+}
+
+/* It is answered. */
+static void end(struct http_cut *cut)
+{
+    struct http_session *http = cut->http;
+    Q_CHECK(http->cut == cut);
+    http->cut = NULL;
+    http->is_waiting = false;
+    heap_free(cut->passed);
+    heap_free(cut);
+    session_wake(http->session);
+}
+
+/* False: answered. */
+static bool read_number(struct http_session *http, struct bytes word, uint64_t *out_number)
+{
+    int64_t number = 0;
+    if (!bytes_to_int64(word, &number) || number < 0) {
+        http_answer_error(http, 404, "not_found", "shards and cuts are named by their numbers",
+                          word);
+        return false;
+    }
+    *out_number = (uint64_t)number;
+    return true;
+}
+
+/* The number of a cut that the user may have. False: answered. */
+static bool read_cut(struct http_session *http, struct bytes word, uint64_t *out_number)
+{
+    const struct front *front = http->session->front;
+    struct node_cut cut;
+    return read_number(http, word, out_number) &&
+           (!front->checks_access || !node_cut_renew(front->node->control, *out_number, &cut) ||
+            http_access_has_shard(http, cut.group));
+}
+
+/* ---- opening ---- */
+
+static json_t *make_cut(const struct node_context *ctx, const struct node_cut *cut)
+{
+    json_t *json = json_object();
+    (void)json_object_set_new(json, "cut", http_json_of_count(cut->id));
+    (void)json_object_set_new(json, "node", http_json_of_count(node_self(ctx)));
+    (void)json_object_set_new(json, "shard", http_json_of_count(cut->group));
+    (void)json_object_set_new(json, "index", http_json_of_count(cut->index));
+    (void)json_object_set_new(json, "term", http_json_of_count(cut->term));
+    (void)json_object_set_new(json, "time_ms", http_json_of_count(cut->time_ms));
+    (void)json_object_set_new(json, "reshard", http_json_of_count(cut->reshard));
+    (void)json_object_set_new(json, "passed", http_json_of_count(cut->passed));
+    (void)json_object_set_new(json, "frozen", http_json_of_count(cut->frozen));
+    if (cut->record_format > 0) {
+        (void)json_object_set_new(json, "record_format", http_json_of_count(cut->record_format));
+    }
+    return json;
+}
+
+static void answer_not_leader(struct http_session *http, node_id leader)
+{
+    uint8_t text[20];
+    const struct bytes detail = bytes_of(text, bytes_from_int64(leader, text));
+    http_answer_error(http, 503, "not_leader",
+                      leader != NODE_NONE ? "another node leads this shard: ask that one"
+                                          : "nobody is known to lead this shard: ask again",
+                      detail);
+}
+
+static void answer_bad_share(struct http_session *http)
+{
+    http_answer_error(http, 400, "bad_field",
+                      "the body may have `reshard`, the id of one, and with it `passed`, a slot "
+                      "from 0 to 16384 for each of its sources; or only `rows`, which is true",
+                      bytes_of(NULL, 0));
+}
+
+static void on_opened(struct cut_opening *opening)
+{
+    struct http_cut *cut = opening->owner;
+    struct http_session *http = cut->http;
+    const struct bytes nothing = {0};
+    if (opening->result == Q_OK) {
+        http_answer_json(http, 200, make_cut(http->session->front->node->ctx, &opening->cut));
+    } else if (opening->result == Q_ENOTFOUND) {
+        http_answer_error(http, 404, "not_found", "there is no such shard of keys", nothing);
+    } else if (opening->result == Q_ENOTLEADER) {
+        answer_not_leader(http, opening->leader);
+    } else if (opening->result == Q_EINVAL) {
+        answer_bad_share(http);
+    } else if (opening->result == Q_EBUSY) {
+        http_answer_error(http, 503, "busy",
+                          "this node holds as many cuts as it may: wait until other backups end",
+                          nothing);
+    } else if (opening->reason.size > 0) {
+        http_answer_error(http, 503, "not_ready", "the shard's replicas could not be read",
+                          opening->reason);
+    } else {
+        http_answer_error(
+            http, 503, "not_ready",
+            "no majority has confirmed that this node leads the shard, or its keyspace is being "
+            "resharded: ask again",
+            nothing);
+    }
+    end(cut);
+}
+
+/* Reads the body into the opening. False: it is malformed. */
+static bool read_share(struct http_cut *cut, struct bytes body)
+{
+    json_t *json = body.size > 0 ? json_text_load(text_skip_mark(body), JSON_REJECT_DUPLICATES)
+                                 : json_object();
+    const json_int_t reshard = json_integer_value(json_object_get(json, "reshard"));
+    const json_t *passed = json_object_get(json, "passed");
+    const bool is_of_rows = json_is_true(json_object_get(json, "rows"));
+    const size_t count = json_array_size(passed);
+    const size_t field_count = reshard <= 0 ? is_of_rows : count > 0 ? 2 : 1;
+    bool is_sound = json_is_object(json) && json_object_size(json) == field_count;
+    cut->passed = count > 0 ? heap_alloc(count * sizeof *cut->passed) : NULL;
+    for (size_t i = 0; i < count && is_sound; i++) {
+        const json_int_t slot = json_integer_value(json_array_get(passed, i));
+        is_sound = json_is_integer(json_array_get(passed, i)) && slot >= 0 && slot <= CUT_SLOT_END;
+        cut->passed[i] = (uint16_t)slot;
+    }
+    cut->opening.reshard = (uint64_t)reshard;
+    cut->opening.is_of_rows = is_of_rows;
+    cut->opening.passed = cut->passed;
+    cut->opening.passed_count = count;
+    json_decref(json);
+    return is_sound;
+}
+
+void http_cut_open(struct http_session *http, struct bytes id)
+{
+    uint64_t number = 0;
+    if (!read_number(http, id, &number)) {
+        return;
+    }
+    const group_id group = number <= UINT32_MAX ? (group_id)number : 0;
+    if (!http_access_has_shard(http, group)) {
+        return;
+    }
+    struct http_cut *cut = begin(http, true);
+    cut->opening = (struct cut_opening){.group = group, .done = on_opened, .owner = cut};
+    if (read_share(cut, http->request.body)) {
+        node_cut_open(http->session->front->node->control, &cut->opening);
+    } else {
+        answer_bad_share(http);
+        end(cut);
+    }
+}
+
+/* ---- what there is ---- */
+
+static void answer_gone(struct http_session *http)
+{
+    http_answer_error(http, 404, "cut_gone",
+                      "this node does not hold that cut any more: make another one",
+                      bytes_of(NULL, 0));
+}
+
+void http_cut_show(struct http_session *http, struct bytes id)
+{
+    struct node *node = http->session->front->node;
+    struct node_cut cut;
+    uint64_t number = 0;
+    if (!read_cut(http, id, &number)) {
+        return;
+    }
+    if (node_cut_renew(node->control, number, &cut)) {
+        http_answer_json(http, 200, make_cut(node->ctx, &cut));
+    } else {
+        answer_gone(http);
+    }
+}
+
+void http_cut_close(struct http_session *http, struct bytes id)
+{
+    uint64_t number = 0;
+    if (!read_cut(http, id, &number)) {
+        return;
+    }
+    if (node_cut_close(http->session->front->node->control, number)) {
+        outdated_backup_answer_close(http);
+    } else {
+        answer_gone(http);
+    }
+}
+
+/* ---- pages ---- */
+
+static void on_page(struct cut_page *page)
+{
+    struct http_cut *cut = page->owner;
+    struct http_session *http = cut->http;
+    if (page->result == Q_OK) {
+        http_answer_value(http, page->bytes);
+    } else if (page->result == Q_ENOTFOUND) {
+        answer_gone(http);
+    } else if (page->result == Q_EINVAL) {
+        http_answer_error(http, 409, "refused", "a cut has either rows, or records and slots",
+                          bytes_of(NULL, 0));
+    } else if (page->result == Q_ESTALE || page->result == Q_EBUSY) {
+        http_answer_error(http, 409, "wrong_page",
+                          "pages are read one after the other: begin again with page=0",
+                          bytes_of(NULL, 0));
+    } else {
+        http_answer_error(http, 500, "storage", "reading the state failed here: ask another node",
+                          bytes_of_text(err_text(page->result)));
+    }
+    end(cut);
+}
+
+/* A number of the query, or what is in *out_number. False: answered. */
+static bool take_number(struct http_session *http,
+                        const char *name,
+                        uint64_t max,
+                        uint64_t *out_number)
+{
+    struct bytes text = {0};
+    int64_t number = 0;
+    if (!http_query_find(http->request.query, name, &text)) {
+        return true;
+    }
+    if (!bytes_to_int64(text, &number) || number < 0 || (uint64_t)number > max) {
+        http_answer_error(
+            http, 400, "bad_field",
+            "page, from, to, alive, format and factor are numbers; slots are from 0 to "
+            "16384, the format is 1 or 2, and the factor is at most 16",
+            bytes_of_text(name));
+        return false;
+    }
+    *out_number = (uint64_t)number;
+    return true;
+}
+
+/* The ranges in the body, which the caller owns. NULL: answered. */
+static struct place_range *read_ranges(struct http_session *http, size_t *out_count)
+{
+    const struct bytes body = http->request.body;
+    const bool is_json =
+        body.size <= RANGES_BODY_MAX && http_options_type_is(&http->request, "APPLICATION/JSON");
+    json_t *json = is_json ? json_text_load(text_skip_mark(body), JSON_REJECT_DUPLICATES) : NULL;
+    const json_t *member = json_object_get(json, "ranges");
+    const struct bytes text = bytes_of(json_string_value(member), json_string_length(member));
+    const size_t count_max = text.size < PLACE_RANGES_MAX ? text.size + 1 : PLACE_RANGES_MAX;
+    struct place_range *ranges = heap_alloc_raw(count_max * sizeof *ranges);
+    uint8_t *decoded = heap_alloc_raw(text.size + 1);
+    size_t size = 0;
+    const bool is_decoded =
+        json_object_size(json) == 1 && text.size > 0 && base64_decode(text, decoded, &size);
+    *out_count = is_decoded ? place_ranges_read(bytes_of(decoded, size), count_max, ranges) : 0;
+    heap_free(decoded);
+    json_decref(json);
+    if (*out_count == 0) {
+        heap_free(ranges);
+        http_answer_error(http, 400, "bad_field",
+                          "page 0 needs an application/json body with only `ranges`: 1 to 32768 "
+                          "ascending key ranges, in base64",
+                          bytes_of_text("ranges"));
+        return NULL;
+    }
+    return ranges;
+}
+
+static void read_page(struct http_session *http, struct bytes id, enum cut_content content)
+{
+    uint64_t number = 0;
+    uint64_t page = 0;
+    uint64_t from = 0;
+    uint64_t to = CUT_SLOT_END;
+    uint64_t alive_ms = 0;
+    uint64_t format = RECORD_FORMAT_1;
+    if (!read_cut(http, id, &number) || !take_number(http, "page", INT64_MAX, &page) ||
+        !take_number(http, "from", CUT_SLOT_END, &from) ||
+        !take_number(http, "to", CUT_SLOT_END, &to) ||
+        !take_number(http, "alive", INT64_MAX, &alive_ms) ||
+        !take_number(http, "record_format", RECORD_FORMAT_2, &format)) {
+        return;
+    }
+    if (from >= to) {
+        http_answer_error(http, 400, "bad_field", "from must be below to", bytes_of_text("from"));
+        return;
+    }
+    const bool has_ranges = http->request.method == HTTP_METHOD_POST && page == 0;
+    size_t range_count = 0;
+    struct place_range *ranges = has_ranges ? read_ranges(http, &range_count) : NULL;
+    if (has_ranges && ranges == NULL) {
+        return;
+    }
+    struct http_cut *cut = begin(http, false);
+    cut->page = (struct cut_page){.cut = number,
+                                  .content = content,
+                                  .slot_from = (uint32_t)from,
+                                  .slot_to = (uint32_t)to,
+                                  .alive_ms = alive_ms,
+                                  .format = (unsigned)format,
+                                  .ranges = ranges,
+                                  .range_count = range_count,
+                                  .number = page,
+                                  .done = on_page,
+                                  .owner = cut};
+    node_cut_read(http->session->front->node->control, &cut->page);
+    heap_free(ranges);
+}
+
+void http_cut_read(struct http_session *http, struct bytes id, bool records)
+{
+    read_page(http, id, records ? CUT_RECORDS : CUT_SLOTS);
+}
+
+void http_cut_read_rows(struct http_session *http, const struct http_words *words)
+{
+    read_page(http, words->at[0], CUT_ROWS);
+}
+
+void http_cut_read_digests(struct http_session *http, const struct http_words *words)
+{
+    read_page(http, words->at[0], CUT_DIGESTS);
+}
+
+/* ---- pauses ---- */
+
+static void on_paused(struct write_pause *pause)
+{
+    struct http_cut *cut = pause->owner;
+    if (pause->is_held) {
+        http_answer_json(cut->http, 200, json_pack("{s:I}", "pause", (json_int_t)pause->number));
+    } else if (pause->is_busy) {
+        http_answer_error(cut->http, 503, "busy",
+                          "a long script or transaction kept the pause from beginning: try again",
+                          bytes_of(NULL, 0));
+    } else {
+        http_answer_error(cut->http, 503, "unavailable",
+                          "the writes of this keyspace were not paused all the time: begin again",
+                          bytes_of(NULL, 0));
+    }
+    end(cut);
+}
+
+/* NULL: answered. */
+static const struct cluster_keyspace *read_pausable(struct http_session *http, struct bytes word)
+{
+    const struct front *front = http->session->front;
+    uint64_t group = 0;
+    if (!read_number(http, word, &group)) {
+        return NULL;
+    }
+    const struct cluster_map *map = node_map(front->node->ctx);
+    const struct cluster_shard *shard =
+        map != NULL && group <= UINT32_MAX ? cluster_map_shard(map, (group_id)group) : NULL;
+    const struct cluster_keyspace *keyspace =
+        shard != NULL ? cluster_map_keyspace(map, shard->keyspace) : NULL;
+    if (keyspace == NULL || keyspace->engine != CLUSTER_ENGINE_RAFT) {
+        http_answer_error(http, 404, "not_found", "there is no such shard of a Raft keyspace",
+                          word);
+        return NULL;
+    }
+    if (front->checks_access && !http_access_has_shard(http, shard->group)) {
+        return NULL;
+    }
+    if (!node_has_version(front->node->ctx, CLUSTER_VERSION_3)) {
+        http_answer_error(http, 409, "refused",
+                          "a pause needs cluster version 3: run `quorate upgrade finalize` first",
+                          bytes_of(NULL, 0));
+        return NULL;
+    }
+    return keyspace;
+}
+
+void http_cut_pause(struct http_session *http, const struct http_words *words)
+{
+    const struct cluster_keyspace *keyspace = read_pausable(http, words->at[0]);
+    uint64_t factor = 1;
+    if (keyspace == NULL || !take_number(http, "factor", PAUSE_FACTOR_MAX, &factor)) {
+        return;
+    }
+    const size_t shards = (size_t)keyspace->shard_count + keyspace->next_count;
+    struct http_cut *cut = begin(http, false);
+    cut->pause = (struct write_pause){.done = on_paused, .owner = cut};
+    node_pause_begin(
+        http->session->front->node->router, &cut->pause, keyspace->id,
+        (uint32_t)((factor > 0 ? factor : 1) * (PAUSE_MS + PAUSE_MS_PER_SHARD * shards)));
+}
+
+void http_cut_resume(struct http_session *http, const struct http_words *words)
+{
+    uint64_t number = 0;
+    if (read_pausable(http, words->at[0]) == NULL || !read_number(http, words->at[1], &number)) {
+        return;
+    }
+    struct http_cut *cut = begin(http, false);
+    cut->pause = (struct write_pause){.done = on_paused, .owner = cut, .number = number};
+    node_pause_end(http->session->front->node->router, &cut->pause);
+}

@@ -1,0 +1,349 @@
+#include "front/http/admin/change.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "base/os/heap.h"
+#include "db/reply.h"
+#include "front/http/admin/cluster.h"
+#include "front/http/answer.h"
+#include "node/links/upgrade.h"
+
+struct http_change *http_change_new(struct http_session *http, enum http_change_kind kind)
+{
+    struct http_change *change = heap_alloc(sizeof *change);
+    change->http = http;
+    change->kind = kind;
+    return change;
+}
+
+void http_change_free(struct http_change *change)
+{
+    if (change == NULL) {
+        return;
+    }
+    struct router *router = change->http->session->front->node->router;
+    router_change_map_cancel(router, &change->change);
+    if (change->is_inviting) {
+        node_invite_cancel(&change->invitation);
+    }
+    if (change->is_counting) {
+        router_cancel(router, &change->count);
+    }
+    http_keyspace_deinit(&change->keyspace);
+    heap_free(change);
+}
+
+/* --- The answer ------------------------------------------------------------------------------- */
+
+/* Detaches the change, so that the answer may begin the next request. */
+static void end(struct http_change *change)
+{
+    struct http_session *http = change->http;
+    Q_CHECK(http->change == change);
+    http->change = NULL;
+    http->is_waiting = false;
+    http_change_free(change);
+    session_wake(http->session);
+}
+
+static void refuse(struct http_change *change, int status, const char *error, const char *text)
+{
+    http_answer_error(change->http, status, error, text, bytes_of(NULL, 0));
+    end(change);
+}
+
+/* "2, 3": the voters of group 0 of which nothing is heard. */
+static void name_silent(const struct front *front, struct buf *out)
+{
+    const struct cluster_map *map = node_map(front->node->ctx);
+    const size_t count = map != NULL ? map->root.replicas.count : 0;
+    for (size_t i = 0; i < count; i++) {
+        const node_id id = map->root.replicas.nodes[i];
+        if (node_is_alive(front->node->control, id)) {
+            continue;
+        }
+        const char *address = node_address(front->node->links, id);
+        buf_append_format(out, "%s%u (%s)", buf_size(out) > 0 ? ", " : "", id,
+                          address != NULL ? address : "unknown address");
+    }
+}
+
+/* Who has to come back for the map to be changed: what an operator needs first. */
+static void refuse_with_silent(struct http_change *change,
+                               int status,
+                               const char *error,
+                               const char *text)
+{
+    struct buf detail = {0};
+    struct buf silent = {0};
+    name_silent(change->http->session->front, &silent);
+    if (buf_size(&silent) > 0) {
+        const struct bytes names = buf_bytes(&silent);
+        buf_append_text(&detail, "silent voters of the cluster map: ");
+        buf_append(&detail, names);
+    } else {
+        buf_append_text(&detail, "all voters of the cluster map are heard of, but none leads");
+    }
+    http_answer_error(change->http, status, error, text, buf_bytes(&detail));
+    buf_deinit(&silent);
+    buf_deinit(&detail);
+    end(change);
+}
+
+static void answer_done(struct http_change *change, uint32_t id, uint64_t version)
+{
+    json_t *json = json_object();
+    (void)json_object_set_new(json, "id", http_json_of_count(id));
+    (void)json_object_set_new(json, "version", http_json_of_count(version));
+    http_answer_json(change->http, 200, json);
+    end(change);
+}
+
+/* --- Invitations ------------------------------------------------------------------------------ */
+
+static void on_invited(struct node_invitation *invitation)
+{
+    struct http_change *change = invitation->owner;
+    change->is_inviting = false;
+    if (invitation->result == Q_OK) {
+        answer_done(change, invitation->id,
+                    node_map(change->http->session->front->node->ctx)->version);
+    } else if (invitation->result == Q_EINVAL) {
+        refuse(change, 409, "refused", invitation->text);
+    } else {
+        refuse(change, 503, "not_joined", invitation->text);
+    }
+}
+
+static void invite(struct http_change *change, struct control *control)
+{
+    change->is_inviting = true;
+    change->invitation = (struct node_invitation){.replaces = change->node,
+                                                  .needs_answer = change->node == NODE_NONE,
+                                                  .done = on_invited,
+                                                  .owner = change};
+    node_invite(control, &change->invitation, change->address.text);
+}
+
+/* --- Tries ------------------------------------------------------------------------------------ */
+
+static void start_try(struct http_change *change);
+
+static void on_done(struct map_change *map_change)
+{
+    struct http_change *change = map_change->owner;
+    switch (map_change->result) {
+    case Q_OK: answer_done(change, map_change->id, map_change->version); return;
+    case Q_EINVAL: refuse(change, 409, "refused", map_change->text); return;
+    case Q_EUNKNOWN: refuse_with_silent(change, 504, "outcome_unknown", map_change->text); return;
+    case Q_ESTALE:
+        if (change->tries < HTTP_CHANGE_TRIES_MAX) {
+            start_try(change);
+            return;
+        }
+        refuse(change, 503, "map_changing",
+               "others keep changing the same thing, nothing was done: try again");
+        return;
+    default: refuse_with_silent(change, 503, "no_quorum", map_change->text); return;
+    }
+}
+
+static void on_counted(struct node_request *request, struct bytes reply)
+{
+    struct http_change *change = request->owner;
+    struct reader r = reader_of(reply);
+    struct reply_item item;
+    const bool read = reply_read(&r, &item);
+    change->is_counting = false;
+    if (read && item.kind == REPLY_INTEGER) {
+        change->key_count = (uint64_t)item.integer;
+        start_try(change);
+        return;
+    }
+    const bool told = read && item.kind == REPLY_ERROR;
+    http_answer_error(change->http, 503, "not_counted",
+                      "the keys of this keyspace cannot be counted now, nothing was done: try "
+                      "again, or drop it with --force, whatever is in it",
+                      told ? item.bytes : bytes_of(NULL, 0));
+    end(change);
+}
+
+/* False: first its keys are counted. */
+static bool decide_drop(struct http_change *change,
+                        const struct cluster_keyspace *keyspace,
+                        struct cluster_command *out_command)
+{
+    if (!change->is_forced && change->counted != keyspace->id) {
+        change->counted = keyspace->id;
+        change->is_counting = true;
+        change->count =
+            (struct node_request){.request = {.op = OP_DBSIZE, .keyspace = keyspace->id},
+                                  .timeout_ms = HTTP_CHANGE_COUNT_MS,
+                                  .done = on_counted,
+                                  .owner = change};
+        router_submit(change->http->session->front->node->router, &change->count);
+        return false;
+    }
+    *out_command = (struct cluster_command){.kind = CLUSTER_COMMAND_DROP,
+                                            .made_for = keyspace->changed,
+                                            .key_count = change->key_count,
+                                            .is_forced = change->is_forced};
+    out_command->keyspace.id = keyspace->id;
+    return true;
+}
+
+/* False: answered. */
+static bool decide_finalize(struct http_change *change, struct cluster_command *out_command)
+{
+    struct buf why = {0};
+    const bool is_ready =
+        node_finalize_command(change->http->session->front->node->links, out_command, &why);
+    if (!is_ready) {
+        buf_append(&why, bytes_of("", 1));
+        refuse(change, 409, "refused", (const char *)buf_bytes(&why).data);
+    }
+    buf_deinit(&why);
+    return is_ready;
+}
+
+static bool decide_reshard(struct http_change *change,
+                           const struct cluster_map *map,
+                           const struct cluster_keyspace *keyspace,
+                           struct cluster_command *out_command)
+{
+    http_keyspace_reshard(&change->keyspace, change->http->session->front, map, keyspace,
+                          out_command);
+    if (keyspace->has_cross_slot && !keyspace_has_several_shards(keyspace) &&
+        !keyspace_crosses_shards(change->http->session->front->node->ctx, keyspace) &&
+        out_command->keyspace.shard_count > 1 && !change->keyspace.is_forced) {
+        refuse(change, 409, "refused",
+               "clients use keys of different hash slots together in this keyspace. With several "
+               "shards such transactions, scripts, blocking pops and commands like RENAME or "
+               "SINTER fail with CROSSSLOT, and MSET is atomic per shard only. Give those keys "
+               "one {hash tag}, then confirm with --force (\"force\": true); nothing was done");
+        return false;
+    }
+    return true;
+}
+
+/* False: answered. */
+static bool decide_cross_slot(struct http_change *change,
+                              const struct cluster_map *map,
+                              const struct cluster_keyspace *keyspace,
+                              struct cluster_command *out_command)
+{
+    if (map->cluster_version < CLUSTER_VERSION_2) {
+        refuse(change, 409, "refused",
+               "cross_slot needs cluster version 2: run `quorate upgrade finalize` first");
+        return false;
+    }
+    *out_command = (struct cluster_command){
+        .kind = CLUSTER_COMMAND_USE, .keyspace = {.id = keyspace->id, .has_cross_slot = true}};
+    return true;
+}
+
+/* False: answered. */
+static bool decide_leader(struct http_change *change,
+                          const struct cluster_map *map,
+                          struct cluster_command *out_command)
+{
+    const struct cluster_node *node = cluster_map_node(map, change->node);
+    const struct cluster_shard *shard = cluster_map_shard(map, change->shard);
+    const bool is_pin = change->kind == HTTP_CHANGE_PIN;
+    if (map->cluster_version < CLUSTER_VERSION_3) {
+        refuse(change, 409, "refused",
+               "moving leaders needs cluster version 3: run `quorate upgrade finalize` first");
+        return false;
+    }
+    if (is_pin ? shard == NULL : node == NULL) {
+        refuse(change, 404, "not_found",
+               is_pin ? "there is no such shard: see quorate status"
+                      : "there is no such node: see quorate member list");
+        return false;
+    }
+    *out_command = (struct cluster_command){
+        .kind = is_pin ? CLUSTER_COMMAND_PIN_LEADER : CLUSTER_COMMAND_EVICT_LEADERS,
+        .made_for = is_pin ? shard->changed : node->changed,
+        .group = change->shard,
+        .node = {.id = change->node, .evicts_leaders = change->evicts}};
+    return true;
+}
+
+/* The command for the map as it is now. False: it comes later, or what it is about is not there and
+ * this is answered. */
+static bool decide(struct http_change *change,
+                   const struct cluster_map *map,
+                   struct cluster_command *out_command)
+{
+    if (change->kind == HTTP_CHANGE_FINALIZE) {
+        return decide_finalize(change, out_command);
+    }
+    if (change->kind == HTTP_CHANGE_PIN || change->kind == HTTP_CHANGE_EVICT) {
+        return decide_leader(change, map, out_command);
+    }
+    if (change->kind == HTTP_CHANGE_CREATE) {
+        http_keyspace_create(&change->keyspace, change->http->session->front, map, out_command);
+        return true;
+    }
+    *out_command = (struct cluster_command){.kind = CLUSTER_COMMAND_STATE};
+    if (change->kind == HTTP_CHANGE_STATE) {
+        const struct cluster_node *node = cluster_map_node(map, change->node);
+        out_command->made_for = node != NULL ? node->changed : map->version;
+        out_command->node.id = change->node;
+        out_command->node.state = change->state;
+        /* Of one that is not there the map itself says whether it was. */
+        return true;
+    }
+    const struct bytes name = cluster_name_bytes(&change->name);
+    const struct cluster_keyspace *keyspace = cluster_map_keyspace_by_name(map, name);
+    if (keyspace == NULL) {
+        http_answer_error(change->http, 404, "not_found",
+                          "there is no keyspace with this name: see quorate keyspace list", name);
+        end(change);
+        return false;
+    }
+    if (change->kind == HTTP_CHANGE_ALTER && http_keyspace_is_reshard(&change->keyspace)) {
+        return decide_reshard(change, map, keyspace, out_command);
+    }
+    if (change->kind == HTTP_CHANGE_ALTER && change->keyspace.said.has_cross_slot) {
+        return decide_cross_slot(change, map, keyspace, out_command);
+    }
+    if (change->kind == HTTP_CHANGE_ALTER) {
+        http_keyspace_alter(&change->keyspace, keyspace, out_command);
+        return true;
+    }
+    return decide_drop(change, keyspace, out_command);
+}
+
+static void start_try(struct http_change *change)
+{
+    struct node *node = change->http->session->front->node;
+    const struct cluster_map *map = node_map(node->ctx);
+    struct cluster_command command;
+    Q_CHECK(map != NULL);
+    change->tries++;
+    if (!node_sees_majority(node->control)) {
+        node_ask_silent(node->control);
+        refuse_with_silent(change, 503, "no_quorum",
+                           "a majority of the voters of the cluster map is not heard of, nothing "
+                           "was done: start those that are down, or mend the network between them, "
+                           "and try again");
+        return;
+    }
+    if (change->kind == HTTP_CHANGE_INVITE) {
+        invite(change, node->control);
+    } else if (decide(change, map, &command)) {
+        change->change.done = on_done;
+        change->change.owner = change;
+        router_change_map(node->router, &change->change, &command, 0);
+    }
+}
+
+void http_change_start(struct http_change *change)
+{
+    struct http_session *http = change->http;
+    Q_CHECK(http->change == NULL && !http->is_waiting);
+    http->change = change;
+    http->is_waiting = true;
+    start_try(change);
+}

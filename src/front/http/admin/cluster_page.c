@@ -1,0 +1,299 @@
+/* The JSON of GET /v1/cluster: the cluster map, and what this node knows beyond it. */
+#include "front/http/admin/cluster.h"
+#include "front/http/answer.h"
+#include "node/control/map/events.h"
+#include "node/groups/disk_space.h"
+
+#include <stdio.h>
+
+static json_t *make_text(const struct cluster_name *name)
+{
+    return http_json_of_bytes(cluster_name_bytes(name));
+}
+
+static json_t *make_members(const struct cluster_members *members)
+{
+    json_t *json = json_array();
+    for (size_t i = 0; i < members->count; i++) {
+        (void)json_array_append_new(json, http_json_of_count(members->nodes[i]));
+    }
+    return json;
+}
+
+static json_t *make_number_or_null(uint64_t number, bool is_there)
+{
+    return is_there ? http_json_of_count(number) : json_null();
+}
+
+/* What is counted of each node while the shards are gone through. */
+struct tally {
+    size_t replicas[CLUSTER_NODES_MAX];
+    size_t leads[CLUSTER_NODES_MAX];
+};
+
+static void count_shard(struct tally *tally,
+                        const struct cluster_map *map,
+                        const struct cluster_shard *shard,
+                        node_id leader)
+{
+    for (size_t i = 0; i < shard->replicas.count; i++) {
+        const struct cluster_node *node = cluster_map_node(map, shard->replicas.nodes[i]);
+        if (node != NULL) {
+            tally->replicas[node - map->nodes]++;
+        }
+    }
+    const struct cluster_node *node = cluster_map_node(map, leader);
+    if (node != NULL) {
+        tally->leads[node - map->nodes]++;
+    }
+}
+
+static json_t *make_listeners(const struct cluster_node *node)
+{
+    json_t *json = json_array();
+    for (size_t i = 0; i < node->listener_count; i++) {
+        const struct cluster_listener *listener = &node->listeners[i];
+        json_t *one = json_object();
+        (void)json_object_set_new(one, "name", make_text(&listener->name));
+        (void)json_object_set_new(
+            one, "kind", json_string(listener->kind == CLUSTER_LISTENER_HTTP ? "http" : "resp"));
+        (void)json_object_set_new(one, "address",
+                                  http_json_of_bytes(cluster_address_bytes(&listener->advertised)));
+        (void)json_array_append_new(json, one);
+    }
+    return json;
+}
+
+static json_t *make_node(const struct node *self,
+                         const struct cluster_map *map,
+                         size_t at,
+                         const struct tally *tally)
+{
+    const struct cluster_node *node = &map->nodes[at];
+    json_t *json = json_object();
+    (void)json_object_set_new(json, "number", http_json_of_count(node->id));
+    (void)json_object_set_new(json, "state", json_string(cluster_node_state_text(node->state)));
+    (void)json_object_set_new(json, "alive", json_boolean(node_is_up(self->control, node->id)));
+    (void)json_object_set_new(json, "address",
+                              http_json_of_bytes(cluster_address_bytes(&node->peer)));
+    (void)json_object_set_new(json, "zone", make_text(&node->zone));
+    const struct cluster_node *first = cluster_map_node_by_nonce(map, node->first_cell);
+    if (first != NULL) {
+        (void)json_object_set_new(json, "first_cell", http_json_of_count(first->id));
+    }
+    if (node->evicts_leaders) {
+        (void)json_object_set_new(json, "evicted", json_true());
+    }
+    (void)json_object_set_new(json, "listeners", make_listeners(node));
+    (void)json_object_set_new(json, "replaces",
+                              make_number_or_null(node->replaces, node->replaces != NODE_NONE));
+    (void)json_object_set_new(json, "replicas", http_json_of_count(tally->replicas[at]));
+    (void)json_object_set_new(json, "leads", http_json_of_count(tally->leads[at]));
+    (void)json_object_set_new(json, "load",
+                              http_json_of_count(cluster_map_node_load(map, node->id)));
+    return json;
+}
+
+void http_json_set_time(json_t *json, uint64_t took_ms, uint64_t done, uint64_t left)
+{
+    (void)json_object_set_new(json, "seconds", http_json_of_count((size_t)(took_ms / 1000)));
+    (void)json_object_set_new(json, "seconds_left",
+                              done > 0 ? http_json_of_count((size_t)(took_ms * left / done / 1000))
+                                       : json_null());
+}
+
+static void set_prefixes(json_t *json, const struct prefix_rules *rules)
+{
+    if (rules->size == 0) {
+        return;
+    }
+    json_t *list = json_array();
+    struct bytes prefix;
+    for (size_t at = 0; prefix_rules_next(rules, &at, &prefix);) {
+        (void)json_array_append_new(list, json_stringn((const char *)prefix.data, prefix.size));
+    }
+    (void)json_object_set_new(json, "prefixes", list);
+}
+
+/* How far a reshard is, as the map knows it; null when there is none. */
+static json_t *make_reshard(const struct control *control,
+                            const struct cluster_map *map,
+                            const struct cluster_keyspace *keyspace)
+{
+    if (keyspace->next_count == 0) {
+        return json_null();
+    }
+    json_t *json = json_object();
+    (void)json_object_set_new(json, "id", http_json_of_count(keyspace->reshard));
+    (void)json_object_set_new(json, "shards", http_json_of_count(keyspace->next_count));
+    (void)json_object_set_new(json, "begun",
+                              json_boolean(cluster_reshard_has_begun(map, keyspace)));
+    set_prefixes(json, &keyspace->next_prefixes);
+    const uint32_t percent = cluster_reshard_percent(map, keyspace);
+    (void)json_object_set_new(json, "percent", http_json_of_count(percent));
+    http_json_set_time(json, node_reshard_ms(control, keyspace->id), percent, 100 - percent);
+    return json;
+}
+
+json_t *http_keyspace_json(const struct control *control,
+                           const struct cluster_map *map,
+                           const struct cluster_keyspace *keyspace)
+{
+    json_t *json = json_object();
+    (void)json_object_set_new(json, "id", http_json_of_count(keyspace->id));
+    (void)json_object_set_new(json, "name", make_text(&keyspace->name));
+    (void)json_object_set_new(
+        json, "number",
+        make_number_or_null(keyspace->number, keyspace->number != CLUSTER_NUMBER_NONE));
+    (void)json_object_set_new(json, "engine", json_string(cluster_engine_text(keyspace->engine)));
+    if (keyspace->engine == CLUSTER_ENGINE_LEADERLESS) {
+        (void)json_object_set_new(json, "conflicts",
+                                  json_string(keyspace->keeps_siblings ? "siblings" : "lww"));
+    }
+    (void)json_object_set_new(json, "rf",
+                              keyspace->replication == CLUSTER_RF_ALL ? json_string("all")
+                              : keyspace->replication == CLUSTER_RF_GIVEN
+                                  ? json_string("given")
+                                  : http_json_of_count(keyspace->replication));
+    (void)json_object_set_new(json, "placement",
+                              json_string(cluster_placement_text(keyspace->placement)));
+    (void)json_object_set_new(json, "shards", http_json_of_count(keyspace->shard_count));
+    (void)json_object_set_new(json, "virtual_nodes", http_json_of_count(keyspace->virtual_nodes));
+    (void)json_object_set_new(json, "level", json_string(cluster_level_text(keyspace->level)));
+    (void)json_object_set_new(json, "floor", json_string(cluster_level_text(keyspace->floor)));
+    (void)json_object_set_new(json, "value_size_max", http_json_of_count(keyspace->value_size_max));
+    (void)json_object_set_new(json, "order",
+                              json_string(keyspace->is_fully_ordered ? "full" : "partial"));
+    (void)json_object_set_new(json, "cross_slot", json_boolean(keyspace->has_cross_slot));
+    if (keyspace->is_provisional) {
+        (void)json_object_set_new(json, "provisional", json_true());
+    }
+    if (keyspace->import.state != IMPORT_NONE) {
+        (void)json_object_set_new(
+            json, "import",
+            json_pack("{ss si sb sI}", "state", import_state_text(keyspace->import.state),
+                      "database", keyspace->import.database, "all", keyspace->import.is_all,
+                      "write_digest", (json_int_t)keyspace->import.write_digest));
+    }
+    if (keyspace->refuses_cross_shard) {
+        (void)json_object_set_new(json, "cross_shard", json_string("refuse"));
+    }
+    if (keyspace->leader_zone.text[0] != '\0') {
+        (void)json_object_set_new(json, "leader_zone", json_string(keyspace->leader_zone.text));
+    }
+    if (map->cluster_version >= CLUSTER_VERSION_5) {
+        (void)json_object_set_new(
+            json, "script_numbers",
+            json_string(keyspace->has_legacy_numbers ? "legacy" : "shortest"));
+    }
+    if (keyspace->restore_id != 0) {
+        (void)json_object_set_new(json, "restore_id", http_json_of_count(keyspace->restore_id));
+    }
+    if (keyspace->quota > 0) {
+        (void)json_object_set_new(json, "quota", http_json_of_count(keyspace->quota));
+    }
+    set_prefixes(json, &keyspace->prefixes);
+    (void)json_object_set_new(json, "reshard", make_reshard(control, map, keyspace));
+    return json;
+}
+
+/* The first key of a range. It came as a text, and leaves as the same. */
+static json_t *make_split(const struct cluster_shard *shard)
+{
+    json_t *exact = json_stringn((const char *)shard->split.bytes, shard->split.size);
+    return exact != NULL ? exact
+                         : http_json_of_bytes(bytes_of(shard->split.bytes, shard->split.size));
+}
+
+/* `keyspace` is NULL for group 0. */
+static json_t *make_shard(const struct cluster_shard *shard,
+                          const struct cluster_keyspace *keyspace,
+                          node_id leader)
+{
+    json_t *json = json_object();
+    (void)json_object_set_new(json, "id", http_json_of_count(shard->group));
+    if (keyspace != NULL) {
+        (void)json_object_set_new(json, "keyspace", make_text(&keyspace->name));
+        (void)json_object_set_new(json, "index", http_json_of_count(shard->index));
+    }
+    if (keyspace != NULL && keyspace->placement == CLUSTER_PLACEMENT_RANGES) {
+        (void)json_object_set_new(json, "split", make_split(shard));
+    }
+    (void)json_object_set_new(json, "epoch", http_json_of_count(shard->epoch));
+    (void)json_object_set_new(json, "replicas", make_members(&shard->replicas));
+    (void)json_object_set_new(json, "target", make_members(&shard->target));
+    (void)json_object_set_new(json, "leader", make_number_or_null(leader, leader != NODE_NONE));
+    if (shard->pinned_leader != NODE_NONE) {
+        (void)json_object_set_new(json, "pinned", http_json_of_count(shard->pinned_leader));
+    }
+    return json;
+}
+
+static json_t *make_shards(const struct front *front,
+                           const struct cluster_map *map,
+                           struct tally *tally)
+{
+    json_t *json = json_array();
+    for (size_t i = 0; i < map->shard_count; i++) {
+        const struct cluster_shard *shard = &map->shards[i];
+        const node_id leader = node_group_leader(front->node->control, shard->group);
+        const struct cluster_keyspace *keyspace = cluster_map_keyspace(map, shard->keyspace);
+        if (keyspace->succeeds == KEYSPACE_NONE) { /* Others are of no use to anybody yet. */
+            (void)json_array_append_new(json, make_shard(shard, keyspace, leader));
+        }
+        count_shard(tally, map, shard, leader);
+    }
+    return json;
+}
+
+void http_cluster_print(struct buf *out, const struct front *front)
+{
+    const struct cluster_map *map = node_map(front->node->ctx);
+    struct tally tally = {0};
+    json_t *shards = make_shards(front, map, &tally);
+    json_t *nodes = json_array();
+    for (size_t i = 0; i < map->node_count; i++) {
+        (void)json_array_append_new(nodes, make_node(front->node, map, i, &tally));
+    }
+    json_t *keyspaces = json_array();
+    /* Backups of every release start over when `keyspaces` changes, so the sizes are not in it. */
+    json_t *sizes = json_object();
+    for (size_t i = 0; i < map->keyspace_count; i++) {
+        if (map->keyspaces[i].succeeds == KEYSPACE_NONE) {
+            json_t *json = http_keyspace_json(front->node->control, map, &map->keyspaces[i]);
+            const uint64_t size = node_keyspace_size(front->node->groups, map->keyspaces[i].id);
+            (void)json_object_set_new(sizes, map->keyspaces[i].name.text, http_json_of_count(size));
+            (void)json_array_append_new(keyspaces, json);
+        }
+    }
+    const node_id leader = node_group_leader(front->node->control, CLUSTER_GROUP_ROOT);
+    char id[20];
+    (void)snprintf(id, sizeof id, "%016llx", (unsigned long long)map->cluster_id);
+    json_t *root = json_object();
+    (void)json_object_set_new(root, "cluster", json_string(id));
+    (void)json_object_set_new(root, "version", http_json_of_count(map->version));
+    (void)json_object_set_new(root, "cluster_version", http_json_of_count(map->cluster_version));
+    (void)json_object_set_new(root, "self", http_json_of_count(node_self(front->node->ctx)));
+    (void)json_object_set_new(root, "nodes", nodes);
+    (void)json_object_set_new(root, "keyspaces", keyspaces);
+    (void)json_object_set_new(root, "keyspace_sizes", sizes);
+    (void)json_object_set_new(root, "map_group", make_shard(&map->root, NULL, leader));
+    (void)json_object_set_new(root, "shards", shards);
+    http_print_json(out, root);
+}
+
+void http_events_print(struct buf *out, const struct front *front)
+{
+    json_t *events = json_array();
+    for (size_t i = 0; i < node_event_count(front->node->control); i++) {
+        const struct node_event *event = node_event_at(front->node->control, i);
+        json_t *json = json_object();
+        (void)json_object_set_new(json, "unix_ms", json_integer((json_int_t)event->wall_ms));
+        (void)json_object_set_new(json, "version", json_integer((json_int_t)event->version));
+        (void)json_object_set_new(json, "text", json_string(event->text));
+        (void)json_array_append_new(events, json);
+    }
+    json_t *root = json_object();
+    (void)json_object_set_new(root, "events", events);
+    http_print_json(out, root);
+}

@@ -1,0 +1,54 @@
+/* What `quorate doctor` would find at this node, and its history. */
+#include "front/acl/directory.h"
+#include "front/http/admin/cluster.h"
+#include "front/http/admin/inspect.h"
+#include "front/http/answer.h"
+#include "front/http/keys/options.h"
+#include "front/stats/history.h"
+#include "front/stats/metrics.h"
+
+void http_inspect_doctor(struct http_session *http, const struct http_words *words)
+{
+    (void)words;
+    const struct front *front = http->session->front;
+    if (front->console.doctor == NULL) {
+        http_answer_error(http, 404, "not_found", "there is no such page", http->request.path);
+        return;
+    }
+    if (!http_cluster_is_known(http)) {
+        return;
+    }
+    struct buf text = {0};
+    http_status_print(&text, front);
+    json_t *status = json_loadb((const char *)buf_bytes(&text).data, buf_size(&text), 0, NULL);
+    buf_clear(&text);
+    metrics_print(&text, front);
+    buf_append(&text, bytes_of("", 1));
+    const bool is_open = !front->checks_access || front->directory->anonymous != NULL;
+    json_t *findings = front->console.doctor(status, (const char *)buf_bytes(&text).data, is_open);
+    buf_deinit(&text);
+    json_decref(status);
+    http_answer_json(http, 200, json_pack("{s:o}", "findings", findings));
+}
+
+void http_inspect_history(struct http_session *http, const struct http_words *words)
+{
+    (void)words;
+    const struct front *front = http->session->front;
+    int64_t cursor = 0;
+    if (!http_query_number(http, "cursor", 0, INT64_MAX, &cursor)) {
+        http_answer_error(http, 400, "bad_field", "cursor must be that of an earlier answer",
+                          bytes_of_text("cursor"));
+        return;
+    }
+    if (front->metrics == NULL || front->metrics->history == NULL) {
+        http_answer_error(http, 404, "not_found", "there is no such page", http->request.path);
+        return;
+    }
+    const struct env *env = front->env;
+    struct buf body = {0};
+    front_history_print(&body, front->metrics->history, (uint64_t)cursor,
+                        env->wall_ms(env->context), env->monotonic_ms(env->context));
+    http_answer(http, 200, buf_bytes(&body));
+    buf_deinit(&body);
+}

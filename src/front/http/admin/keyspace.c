@@ -1,0 +1,462 @@
+#include "front/http/admin/keyspace.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "front/dead_nodes.h"
+#include "front/session/session.h"
+#include "node/control/health/local_status.h"
+
+/* Where a keyspace says nothing. */
+#define DEFAULT_REPLICATION   3
+#define DEFAULT_SHARDS        16
+#define DEFAULT_VIRTUAL_NODES 64
+
+#define QUOTA_MAX      (UINT64_C(1) << 50) /* Every reader of JSON keeps such a number exact. */
+#define RESTORE_ID_MAX ((UINT64_C(1) << 53) - 1) /* Likewise. */
+
+void http_keyspace_deinit(struct http_keyspace *keyspace)
+{
+    buf_deinit(&keyspace->splits);
+    *keyspace = (struct http_keyspace){0};
+}
+
+/* --- Fields ----------------------------------------------------------------------------------- */
+
+static bool take_number(const json_t *value, uint64_t min, uint64_t max, uint64_t *out_number)
+{
+    int64_t number = 0;
+    if (!http_fields_integer(value, &number) || number < 0) {
+        return false;
+    }
+    *out_number = (uint64_t)number;
+    return *out_number >= min && *out_number <= max;
+}
+
+static bool is_word(const json_t *value, const char *word)
+{
+    return json_is_string(value) && strcmp(json_string_value(value), word) == 0;
+}
+
+static struct bytes bytes_of_json(const json_t *value)
+{
+    return bytes_of(json_string_value(value), json_string_length(value));
+}
+
+static bool take_name(const json_t *value, void *out)
+{
+    struct http_keyspace *keyspace = out;
+    keyspace->has_name = true;
+    return json_is_string(value) && json_string_length(value) > 0 &&
+           cluster_name_set(&keyspace->said.name, bytes_of_json(value)) == Q_OK;
+}
+
+static bool take_select_number(const json_t *value, void *out)
+{
+    struct http_keyspace *keyspace = out;
+    uint64_t number = CLUSTER_NUMBER_NONE;
+    keyspace->has_number = true;
+    const bool is_fine = json_is_null(value) || take_number(value, 0, CLUSTER_NUMBER_MAX, &number);
+    keyspace->said.number = (uint16_t)number;
+    return is_fine;
+}
+
+static bool take_engine(const json_t *value, void *out)
+{
+    struct http_keyspace *keyspace = out;
+    keyspace->has_engine = true;
+    return json_is_string(value) &&
+           cluster_engine_parse(bytes_of_json(value), &keyspace->said.engine);
+}
+
+static bool take_conflicts(const json_t *value, void *out)
+{
+    struct http_keyspace *keyspace = out;
+    keyspace->has_conflicts = true;
+    keyspace->said.keeps_siblings = json_is_string(value) && is_word(value, "siblings");
+    return keyspace->said.keeps_siblings || (json_is_string(value) && is_word(value, "lww"));
+}
+
+static bool take_cross_shard(const json_t *value, void *out)
+{
+    struct http_keyspace *keyspace = out;
+    keyspace->has_cross_shard = true;
+    keyspace->said.refuses_cross_shard = is_word(value, "refuse");
+    return keyspace->said.refuses_cross_shard || is_word(value, "allow");
+}
+
+static bool take_script_numbers(const json_t *value, void *out)
+{
+    struct http_keyspace *keyspace = out;
+    keyspace->has_script_numbers = true;
+    keyspace->said.has_legacy_numbers = is_word(value, "legacy");
+    return keyspace->said.has_legacy_numbers || is_word(value, "shortest");
+}
+
+static bool take_restore_id(const json_t *value, void *out)
+{
+    struct http_keyspace *keyspace = out;
+    return take_number(value, 1, RESTORE_ID_MAX, &keyspace->said.restore_id);
+}
+
+static bool take_leader_zone(const json_t *value, void *out)
+{
+    struct http_keyspace *keyspace = out;
+    keyspace->has_leader_zone = true;
+    return json_is_null(value) ||
+           (json_is_string(value) && json_string_length(value) > 0 &&
+            cluster_name_set(&keyspace->said.leader_zone, bytes_of_json(value)) == Q_OK);
+}
+
+static bool take_order(const json_t *value, void *out)
+{
+    struct http_keyspace *keyspace = out;
+    keyspace->has_order = true;
+    keyspace->said.is_fully_ordered = is_word(value, "full");
+    return keyspace->said.is_fully_ordered || is_word(value, "partial");
+}
+
+static bool take_force(const json_t *value, void *out)
+{
+    struct http_keyspace *keyspace = out;
+    keyspace->is_forced = json_is_true(value);
+    return json_is_boolean(value);
+}
+
+static bool take_cross_slot(const json_t *value, void *out)
+{
+    struct http_keyspace *keyspace = out;
+    keyspace->said.has_cross_slot = json_is_true(value);
+    return keyspace->said.has_cross_slot;
+}
+
+static bool take_replication(const json_t *value, void *out)
+{
+    struct http_keyspace *keyspace = out;
+    uint64_t number = CLUSTER_RF_ALL;
+    keyspace->has_replication = true;
+    const bool is_fine =
+        is_word(value, "all") || take_number(value, 1, CLUSTER_REPLICAS_MAX, &number);
+    keyspace->said.replication = (uint8_t)number;
+    return is_fine;
+}
+
+static bool take_placement(const json_t *value, void *out)
+{
+    struct http_keyspace *keyspace = out;
+    keyspace->has_placement = true;
+    return json_is_string(value) &&
+           cluster_placement_parse(bytes_of_json(value), &keyspace->said.placement);
+}
+
+static bool take_shards(const json_t *value, void *out)
+{
+    struct http_keyspace *keyspace = out;
+    uint64_t number = 0;
+    keyspace->has_shards = true;
+    const bool is_fine = take_number(value, 1, CLUSTER_SHARDS_MAX, &number);
+    keyspace->said.shard_count = (uint16_t)number;
+    return is_fine;
+}
+
+static bool take_virtual_nodes(const json_t *value, void *out)
+{
+    struct http_keyspace *keyspace = out;
+    uint64_t number = 0;
+    keyspace->has_virtual_nodes = true;
+    const bool is_fine = take_number(value, 0, UINT16_MAX, &number);
+    keyspace->said.virtual_nodes = (uint16_t)number;
+    return is_fine;
+}
+
+static bool take_level_word(const json_t *value, enum cluster_level *out_level)
+{
+    return json_is_string(value) && cluster_level_parse(bytes_of_json(value), out_level) &&
+           is_word(value, cluster_level_text(*out_level));
+}
+
+static bool take_level(const json_t *value, void *out)
+{
+    struct http_keyspace *keyspace = out;
+    keyspace->has_level = true;
+    return take_level_word(value, &keyspace->said.level);
+}
+
+static bool take_floor(const json_t *value, void *out)
+{
+    struct http_keyspace *keyspace = out;
+    keyspace->has_floor = true;
+    return take_level_word(value, &keyspace->said.floor);
+}
+
+static bool take_value_size(const json_t *value, void *out)
+{
+    struct http_keyspace *keyspace = out;
+    uint64_t number = 0;
+    keyspace->has_value_size = true;
+    const bool is_fine = take_number(value, 1, VALUE_SIZE_MAX, &number);
+    keyspace->said.value_size_max = (uint32_t)number;
+    return is_fine;
+}
+
+static bool take_quota(const json_t *value, void *out)
+{
+    struct http_keyspace *keyspace = out;
+    keyspace->has_quota = true;
+    return take_number(value, 0, QUOTA_MAX, &keyspace->said.quota);
+}
+
+static bool take_splits(const json_t *value, void *out)
+{
+    struct http_keyspace *keyspace = out;
+    if (!json_is_array(value) || json_array_size(value) >= CLUSTER_SHARDS_MAX) {
+        return false;
+    }
+    const size_t count = json_array_size(value);
+    const size_t size = count * CLUSTER_COMMAND_SPLIT_MAX;
+    struct writer w = writer_of(buf_reserve(&keyspace->splits, size), size);
+    for (size_t i = 0; i < count; i++) {
+        const json_t *split = json_array_get(value, i);
+        if (!json_is_string(split) || !cluster_command_add_split(&w, bytes_of_json(split))) {
+            return false;
+        }
+    }
+    Q_CHECK(!w.failed);
+    buf_added(&keyspace->splits, writer_size(&w));
+    keyspace->split_count = count;
+    return true;
+}
+
+static bool take_prefixes(const json_t *value, void *out)
+{
+    struct http_keyspace *keyspace = out;
+    bool is_fine = json_is_array(value) && json_array_size(value) <= PREFIX_RULES_SIZE_MAX;
+    keyspace->has_prefixes = true;
+    for (size_t i = 0; is_fine && i < json_array_size(value); i++) {
+        is_fine =
+            prefix_rules_add(&keyspace->said.prefixes, bytes_of_json(json_array_get(value, i)));
+    }
+    return is_fine;
+}
+
+#define LEVELS                                                                                     \
+    "\"linearizable\", \"causal\" or \"local\", or for a leaderless keyspace \"one\", "            \
+    "\"causal\", \"quorum\" or \"all\""
+
+static const struct http_field fields[] = {
+    {"splits", "a list of at most 4095 texts of 1 to 63 bytes", take_splits},
+    {"name", "a text of 1 to 63 letters, digits, '.', '_' or '-' that begins with neither . nor -",
+     take_name},
+    {"number", "a number from 0 to 9999, or null for none", take_select_number},
+    {"engine", "\"raft\" or \"leaderless\"", take_engine},
+    {"conflicts", "\"lww\" or \"siblings\"", take_conflicts},
+    {"order", "\"partial\" or \"full\"", take_order},
+    {"cross_shard", "\"allow\" or \"refuse\"", take_cross_shard},
+    {"rf", "a number from 1 to 7, or \"all\"", take_replication},
+    {"placement", "\"slots\", \"ring\", \"mod\", \"ranges\", \"full\" or \"rendezvous\"",
+     take_placement},
+    {"shards", "a number from 1 to 4096", take_shards},
+    {"virtual_nodes", "a number from 0 to 65535", take_virtual_nodes},
+    {"level", LEVELS, take_level},
+    {"floor", LEVELS, take_floor},
+    {"value_size_max", "a number of bytes from 1 to 16777216", take_value_size},
+    {"quota", "a number of bytes up to 2^50, or 0 for none", take_quota},
+    {"leader_zone", "the name of a zone, or null for none", take_leader_zone},
+    {"script_numbers", "\"shortest\" or \"legacy\"", take_script_numbers},
+    {"restore_id", "a number from 1 to 2^53 - 1", take_restore_id},
+    {"cross_slot", "true: the mark cannot be taken back", take_cross_slot},
+    {"prefixes",
+     "a list of texts of 1 to 63 printable ASCII characters without '{', 510 bytes in all",
+     take_prefixes},
+    {"force", "true or false", take_force},
+};
+
+_Static_assert(CLUSTER_SHARDS_MAX == 4096 && CLUSTER_NUMBER_MAX == 9999 &&
+                   CLUSTER_REPLICAS_MAX == 7 && CLUSTER_SPLIT_SIZE_MAX == 63 &&
+                   CLUSTER_NAME_SIZE_MAX == 64 && VALUE_SIZE_MAX == 16777216,
+               "the texts of the fields name these limits");
+_Static_assert(PREFIX_SIZE_MAX == 63 && PREFIX_RULES_SIZE_MAX == 510,
+               "the text of the prefix rules names these limits");
+
+bool http_keyspace_is_reshard(const struct http_keyspace *wanted)
+{
+    return wanted->has_shards || wanted->split_count > 0 || wanted->has_prefixes;
+}
+
+/* ... than a number of shards, split points and prefix rules. */
+static bool says_more(const struct http_keyspace *wanted)
+{
+    return wanted->has_name || wanted->has_number || wanted->has_replication ||
+           wanted->has_placement || wanted->has_engine || wanted->has_conflicts ||
+           wanted->has_virtual_nodes || wanted->has_level || wanted->has_floor ||
+           wanted->has_value_size || wanted->has_order || wanted->has_quota ||
+           wanted->has_cross_shard || wanted->has_leader_zone || wanted->has_script_numbers ||
+           wanted->said.restore_id != 0;
+}
+
+bool http_keyspace_read(struct bytes body,
+                        bool is_new,
+                        struct http_keyspace *out_keyspace,
+                        struct http_fields_error *out_error)
+{
+    *out_keyspace = (struct http_keyspace){0};
+    const size_t count = sizeof fields / sizeof fields[0];
+    if (!http_fields_read(body, fields, count, out_keyspace, out_error)) {
+        return false;
+    }
+    if (is_new && !out_keyspace->has_name) {
+        *out_error = (struct http_fields_error){"a keyspace needs a name", "name"};
+        return false;
+    }
+    if (is_new && out_keyspace->said.restore_id != 0) {
+        *out_error = (struct http_fields_error){"only a keyspace that exists takes this field",
+                                                "restore_id"};
+        return false;
+    }
+    if (is_new && out_keyspace->has_script_numbers) {
+        *out_error = (struct http_fields_error){
+            "a new keyspace takes this setting from database 0: change it afterwards",
+            "script_numbers"};
+        return false;
+    }
+    if (out_keyspace->said.keeps_siblings && out_keyspace->has_engine &&
+        out_keyspace->said.engine == CLUSTER_ENGINE_RAFT) {
+        *out_error = (struct http_fields_error){
+            "only leaderless keyspaces have conflicts, and may keep siblings", "conflicts"};
+        return false;
+    }
+    if (out_keyspace->said.has_cross_slot &&
+        (says_more(out_keyspace) || http_keyspace_is_reshard(out_keyspace))) {
+        *out_error = (struct http_fields_error){
+            "this mark is set by itself, on a keyspace that exists", "cross_slot"};
+        return false;
+    }
+    if (!is_new && http_keyspace_is_reshard(out_keyspace) && says_more(out_keyspace)) {
+        *out_error = (struct http_fields_error){
+            "the number of shards is changed by itself: ask for the rest in another request",
+            "shards"};
+        return false;
+    }
+    return true;
+}
+
+/* --- Commands --------------------------------------------------------------------------------- */
+
+static uint16_t shards_wanted(const struct http_keyspace *wanted, enum cluster_placement placement)
+{
+    if (wanted->has_shards) {
+        return wanted->said.shard_count;
+    }
+    if (placement == CLUSTER_PLACEMENT_RANGES) {
+        return (uint16_t)(wanted->split_count + 1);
+    }
+    return placement == CLUSTER_PLACEMENT_FULL ? 1 : DEFAULT_SHARDS;
+}
+
+/* As many as there may be, up to the default. */
+static uint8_t replication_wanted(const struct http_keyspace *wanted, const struct cluster_map *map)
+{
+    if (wanted->has_replication) {
+        return wanted->said.replication;
+    }
+    const size_t nodes = cluster_map_normal_count(map);
+    return (uint8_t)(nodes < DEFAULT_REPLICATION ? (nodes > 0 ? nodes : 1) : DEFAULT_REPLICATION);
+}
+
+void http_keyspace_create(const struct http_keyspace *wanted,
+                          const struct front *front,
+                          const struct cluster_map *map,
+                          struct cluster_command *out_command)
+{
+    const struct cluster_keyspace *said = &wanted->said;
+    *out_command = (struct cluster_command){.kind = CLUSTER_COMMAND_CREATE,
+                                            .made_for = map->version,
+                                            .splits = buf_bytes(&wanted->splits)};
+    struct cluster_keyspace *keyspace = &out_command->keyspace;
+    keyspace->name = said->name;
+    keyspace->number = wanted->has_number ? said->number : CLUSTER_NUMBER_NONE;
+    keyspace->keeps_siblings = said->keeps_siblings;
+    keyspace->is_fully_ordered = said->is_fully_ordered;
+    keyspace->engine = wanted->has_engine         ? said->engine
+                       : keyspace->keeps_siblings ? CLUSTER_ENGINE_LEADERLESS
+                                                  : CLUSTER_ENGINE_RAFT;
+    const bool is_raft = keyspace->engine == CLUSTER_ENGINE_RAFT;
+    keyspace->placement = wanted->has_placement     ? said->placement
+                          : wanted->split_count > 0 ? CLUSTER_PLACEMENT_RANGES
+                                                    : CLUSTER_PLACEMENT_SLOTS;
+    keyspace->replication = replication_wanted(wanted, map);
+    keyspace->shard_count = shards_wanted(wanted, keyspace->placement);
+    if (keyspace->placement == CLUSTER_PLACEMENT_RING) {
+        keyspace->virtual_nodes = DEFAULT_VIRTUAL_NODES;
+    }
+    if (wanted->has_virtual_nodes) {
+        keyspace->virtual_nodes = said->virtual_nodes;
+    }
+    keyspace->level = wanted->has_level ? said->level
+                      : is_raft         ? CLUSTER_LEVEL_LINEARIZABLE
+                                        : CLUSTER_LEVEL_CAUSAL;
+    keyspace->floor = wanted->has_floor ? said->floor
+                      : is_raft         ? CLUSTER_LEVEL_LOCAL
+                                        : CLUSTER_LEVEL_ONE;
+    keyspace->value_size_max = wanted->has_value_size
+                                   ? said->value_size_max
+                                   : (uint32_t)(is_raft ? VALUE_SIZE_MAX : VALUE_SIZE_DEFAULT);
+    keyspace->refuses_cross_shard = said->refuses_cross_shard;
+    keyspace->leader_zone = said->leader_zone;
+    keyspace->quota = said->quota;
+    keyspace->prefixes = said->prefixes;
+    dead_nodes_name(front->node->control, map, out_command);
+}
+
+void http_keyspace_alter(const struct http_keyspace *wanted,
+                         const struct cluster_keyspace *present,
+                         struct cluster_command *out_command)
+{
+    const struct cluster_keyspace *said = &wanted->said;
+    *out_command = (struct cluster_command){
+        .kind = CLUSTER_COMMAND_ALTER, .made_for = present->changed, .keyspace = *present};
+    struct cluster_keyspace *keyspace = &out_command->keyspace;
+    keyspace->name = wanted->has_name ? said->name : present->name;
+    keyspace->number = wanted->has_number ? said->number : present->number;
+    keyspace->replication = wanted->has_replication ? said->replication : present->replication;
+    keyspace->placement = wanted->has_placement ? said->placement : present->placement;
+    keyspace->engine = wanted->has_engine ? said->engine : present->engine;
+    keyspace->keeps_siblings =
+        wanted->has_conflicts ? said->keeps_siblings : present->keeps_siblings;
+    keyspace->virtual_nodes =
+        wanted->has_virtual_nodes ? said->virtual_nodes : present->virtual_nodes;
+    keyspace->is_fully_ordered =
+        wanted->has_order ? said->is_fully_ordered : present->is_fully_ordered;
+    keyspace->level = wanted->has_level ? said->level : present->level;
+    keyspace->floor = wanted->has_floor ? said->floor : present->floor;
+    keyspace->value_size_max =
+        wanted->has_value_size ? said->value_size_max : present->value_size_max;
+    keyspace->refuses_cross_shard =
+        wanted->has_cross_shard ? said->refuses_cross_shard : present->refuses_cross_shard;
+    keyspace->leader_zone = wanted->has_leader_zone ? said->leader_zone : present->leader_zone;
+    keyspace->has_legacy_numbers =
+        wanted->has_script_numbers ? said->has_legacy_numbers : present->has_legacy_numbers;
+    keyspace->quota = wanted->has_quota ? said->quota : present->quota;
+    keyspace->restore_id = said->restore_id != 0 ? said->restore_id : present->restore_id;
+}
+
+void http_keyspace_reshard(const struct http_keyspace *wanted,
+                           const struct front *front,
+                           const struct cluster_map *map,
+                           const struct cluster_keyspace *present,
+                           struct cluster_command *out_command)
+{
+    *out_command = (struct cluster_command){.kind = CLUSTER_COMMAND_RESHARD,
+                                            .made_for = present->changed,
+                                            .keyspace = *present,
+                                            .splits = buf_bytes(&wanted->splits)};
+    out_command->keyspace.shard_count =
+        wanted->has_shards ? wanted->said.shard_count
+                           : (uint16_t)(present->shard_count + wanted->split_count);
+    const uint16_t count = out_command->keyspace.shard_count;
+    if (wanted->has_prefixes) {
+        out_command->keyspace.prefixes = wanted->said.prefixes;
+    } else if (count == present->next_count && count != present->shard_count) {
+        out_command->keyspace.prefixes = present->next_prefixes; /* It joins the running reshard. */
+    }
+    dead_nodes_name(front->node->control, map, out_command);
+}

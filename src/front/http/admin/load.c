@@ -1,0 +1,169 @@
+/* What loads a node: its slow commands, and its busiest, most contended and largest keys. */
+#include "front/acl/directory.h"
+#include "front/http/admin/cluster.h"
+#include "front/http/admin/inspect.h"
+#include "front/http/answer.h"
+#include "front/http/json_text.h"
+#include "front/http/keys/value.h"
+#include "front/stats/slow_entries.h"
+#include "node/groups/disk_space.h"
+#include "node/router/diagnosis.h"
+
+#define RUNNING_SHOWN_MAX 32
+
+static void set_count(json_t *json, const char *name, uint64_t count)
+{
+    (void)json_object_set_new(json, name, http_json_of_count(count));
+}
+
+static json_t *make_key(struct bytes key)
+{
+    struct buf encoded = {0};
+    http_key_encode(&encoded, key);
+    json_t *json = json_text_of(buf_bytes(&encoded));
+    buf_deinit(&encoded);
+    return json;
+}
+
+/* null if it was dropped. */
+static json_t *make_keyspace(const struct front *front, keyspace_id id)
+{
+    const struct cluster_keyspace *keyspace = node_keyspace(front->node->ctx, id);
+    return keyspace != NULL ? json_string(keyspace->name.text) : json_null();
+}
+
+/* ---- the slow log ---- */
+
+static json_t *make_command(const struct slow_command *command)
+{
+    static const struct slow_word NONE = {0};
+    char name[SLOW_NAME_SIZE];
+    slow_command_name(command, name);
+    const bool has_key = command->word_count > command->first_key;
+    const struct slow_word *first = command->word_count > 0 ? &command->words[0] : &NONE;
+    const struct slow_word *key = has_key ? &command->words[command->first_key] : first;
+    json_t *keys = json_array();
+    for (size_t i = command->first_key; i < command->word_count; i++) {
+        (void)json_array_append_new(keys, make_key(slow_word_start(&command->words[i])));
+    }
+    return json_pack("{s:s,s:o,s:o,s:i,s:o}", "command", name, "argument",
+                     command->first_key > 0 ? make_key(slow_word_start(first)) : json_null(), "key",
+                     make_key(slow_word_start(key)), "key_size", (int)key->size, "keys", keys);
+}
+
+static json_t *make_entry(const struct session *reader, const struct slow_entry *entry)
+{
+    static const char *const TIMES[TIME_CAUSE_COUNT] = {"execution_ms", "disk_ms", "lock_ms",
+                                                        "leader_ms"};
+    const struct slow_command shown = slow_entry_shown(reader, entry);
+    json_t *json = make_command(&shown);
+    set_count(json, "id", entry->id);
+    set_count(json, "unix_ms", entry->wall_ms);
+    set_count(json, "took_us", entry->took_us);
+    for (size_t i = 0; i < TIME_CAUSE_COUNT; i++) {
+        set_count(json, TIMES[i], entry->times.ms[i]);
+    }
+    (void)json_object_set_new(json, "keyspace", make_keyspace(reader->front, entry->keyspace));
+    (void)json_object_set_new(json, "user", http_json_of_bytes(bytes_of_text(entry->user)));
+    (void)json_object_set_new(json, "client", http_json_of_bytes(bytes_of_text(entry->peer)));
+    return json;
+}
+
+static json_t *make_running(const struct session *reader)
+{
+    const struct front *front = reader->front;
+    struct running_script scripts[RUNNING_SHOWN_MAX];
+    const size_t count = node_running_scripts(front->node->router, scripts, RUNNING_SHOWN_MAX);
+    json_t *list = json_array();
+    for (size_t i = 0; i < count; i++) {
+        const bool is_shown = scripts[i].key.size == 0 ||
+                              slow_may_show_key(reader, scripts[i].keyspace, scripts[i].key);
+        json_t *json =
+            json_pack("{s:o,s:o,s:o}", "script", make_key(scripts[i].name), "keyspace",
+                      make_keyspace(front, scripts[i].keyspace), "key",
+                      make_key(is_shown ? scripts[i].key : bytes_of_text(SLOW_KEY_HIDDEN)));
+        set_count(json, "execution_ms", scripts[i].ms);
+        (void)json_array_append_new(list, json);
+    }
+    return list;
+}
+
+void http_inspect_slow_log(struct http_session *http, const struct http_words *words)
+{
+    (void)words;
+    const struct front *front = http->session->front;
+    const struct slow_entry *entries[SLOW_LOG_MAX];
+    const size_t count = slow_log_list(&front->slow_log, entries);
+    json_t *list = json_array();
+    for (size_t i = 0; i < count; i++) {
+        (void)json_array_append_new(list, make_entry(http->session, entries[i]));
+    }
+    http_answer_json(http, 200,
+                     json_pack("{s:o,s:o,s:o}", "threshold_us",
+                               http_json_of_count(front->slow_log.least_us), "entries", list,
+                               "running", make_running(http->session)));
+}
+
+/* ---- keys ---- */
+
+json_t *http_inspect_key(const struct session *session, keyspace_id keyspace, struct bytes key)
+{
+    return slow_may_show_key(session, keyspace, key) ? make_key(key) : json_null();
+}
+
+static json_t *make_ranking(const struct session *session,
+                            const struct key_ranking *ranking,
+                            const char *unit)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < ranking->count; i++) {
+        const struct ranked_key *key = &ranking->keys[i];
+        const struct cluster_keyspace *keyspace =
+            node_keyspace(session->front->node->ctx, key->keyspace);
+        if (keyspace == NULL || !session_has_keyspace(session, keyspace)) {
+            continue;
+        }
+        json_t *json =
+            json_pack("{s:s,s:o,s:s*}", "keyspace", keyspace->name.text, "key",
+                      http_inspect_key(session, key->keyspace, key->key), "type", key->type);
+        set_count(json, unit, key->amount);
+        (void)json_array_append_new(list, json);
+    }
+    return list;
+}
+
+static json_t *make_sizes(const struct session *session)
+{
+    const struct node *node = session->front->node;
+    json_t *list = json_array();
+    for (size_t i = 0; i < node_keyspace_count(node->ctx); i++) {
+        const struct cluster_keyspace *keyspace = node_keyspace_at(node->ctx, i);
+        if (session_has_keyspace(session, keyspace)) {
+            json_t *json = json_pack("{s:s}", "keyspace", keyspace->name.text);
+            set_count(json, "bytes", node_keyspace_size(node->groups, keyspace->id));
+            (void)json_array_append_new(list, json);
+        }
+    }
+    return list;
+}
+
+void http_inspect_top_keys(struct http_session *http, const struct http_words *words)
+{
+    (void)words;
+    const struct session *session = http->session;
+    if (!http_cluster_is_known(http)) {
+        return;
+    }
+    struct top_keys top;
+    node_top_keys(session->front->node->router, &top);
+    for (size_t i = 0; i < top.busiest.count; i++) {
+        top.busiest.keys[i].amount =
+            top.busiest.keys[i].amount * 1000 / (top.busiest.window_ms + 1);
+    }
+    json_t *json = json_pack(
+        "{s:o,s:o,s:o,s:o}", "busiest", make_ranking(session, &top.busiest, "requests_per_second"),
+        "contended", make_ranking(session, &top.contended, "conflicts"), "largest",
+        make_ranking(session, &top.largest, "bytes"), "keyspaces", make_sizes(session));
+    set_count(json, "scanned_percent", top.scanned_percent);
+    http_answer_json(http, 200, json);
+}

@@ -1,0 +1,205 @@
+/* This node's replica of one shard, and the replicas that lag behind this node. */
+#include "front/http/admin/cluster.h"
+#include "front/http/admin/inspect.h"
+#include "front/http/answer.h"
+#include "front/http/console/log_entry.h"
+#include "node/leaderless/inspect/replica_status.h"
+#include "node/raft/inspect/replica_view.h"
+
+/* Entries at the end of the log that are shown. */
+#define LOG_TAIL_COUNT 16
+
+static void set_count(json_t *json, const char *name, uint64_t value)
+{
+    (void)json_object_set_new(json, name, http_json_of_count(value));
+}
+
+static void set_node(json_t *json, const char *name, node_id node)
+{
+    (void)json_object_set_new(json, name,
+                              node != NODE_NONE ? http_json_of_count(node) : json_null());
+}
+
+/* --- Raft --- */
+
+static json_t *make_log_tail(const struct session *session,
+                             group_id group,
+                             const struct raft_log *log)
+{
+    json_t *entries = json_array();
+    const uint64_t held = log->last_index - log->start_index;
+    const uint64_t count = held < LOG_TAIL_COUNT ? held : LOG_TAIL_COUNT;
+    for (raft_index index = log->last_index - count + 1; index <= log->last_index; index++) {
+        const struct entry_view entry = entry_view_at(log, index);
+        (void)json_array_append_new(entries, log_entry_json(session, group, &entry));
+    }
+    return entries;
+}
+
+/* Only a leader knows how far the others are. */
+static json_t *make_followers(const struct raft *raft)
+{
+    static const char *const states[] = {
+        [RAFT_PROBE] = "probe", [RAFT_REPLICATE] = "replicate", [RAFT_SNAPSHOT] = "snapshot"};
+    json_t *followers = json_array();
+    for (size_t i = 0; raft->role == RAFT_LEADER && i < raft->progress_count; i++) {
+        const struct raft_progress *progress = &raft->progress[i];
+        if (progress->id != raft->config.self) {
+            json_t *json = json_pack("{s:s}", "state", states[progress->state]);
+            set_node(json, "node", progress->id);
+            set_count(json, "match", progress->match_index);
+            (void)json_array_append_new(followers, json);
+        }
+    }
+    return followers;
+}
+
+static json_t *make_history(const struct replica_view *view)
+{
+    json_t *history = json_array();
+    for (size_t i = 0; i < role_history_count(view->history); i++) {
+        const struct role_change *change = role_history_at(view->history, i);
+        json_t *json = json_pack("{s:s}", "role", raft_role_name(change->role));
+        set_count(json, "term", change->term);
+        set_node(json, "leader", change->leader);
+        set_count(json, "age_ms", view->now_ms - change->at_ms);
+        (void)json_array_append_new(history, json);
+    }
+    return history;
+}
+
+static json_t *make_raft(const struct session *session, group_id group)
+{
+    struct replica_view view;
+    if (!node_replica_view(session->front->node->groups, group, &view)) {
+        return json_null();
+    }
+    const struct raft *raft = view.raft;
+    json_t *json = json_pack("{s:s,s:b,s:b}", "role", raft_role_name(raft->role), "voter",
+                             raft_configuration_has_voter(&raft->configuration, raft->config.self),
+                             "quiet", raft->quiet);
+    set_count(json, "term", raft->hard.term);
+    set_node(json, "leader", raft->leader);
+    set_node(json, "voted_for", raft->hard.vote);
+    set_count(json, "last", raft->log.last_index);
+    set_count(json, "commit", raft->commit_index);
+    set_count(json, "applied", raft->applied_index);
+    (void)json_object_set_new(json, "log", make_log_tail(session, group, &raft->log));
+    (void)json_object_set_new(json, "followers", make_followers(raft));
+    (void)json_object_set_new(json, "history", make_history(&view));
+    return json;
+}
+
+/* --- Leaderless --- */
+
+static json_t *make_backlog(const struct leaderless_status *copy)
+{
+    json_t *backlog = json_array();
+    for (size_t i = 0; i < copy->peer_count; i++) {
+        json_t *json = json_pack("{s:b}", "reachable", copy->peers[i].is_live);
+        set_node(json, "node", copy->peers[i].node);
+        set_count(json, "writes", copy->peers[i].operations);
+        set_count(json, "bytes", copy->peers[i].bytes);
+        set_count(json, "age_ms", copy->peers[i].age_ms);
+        (void)json_array_append_new(backlog, json);
+    }
+    return backlog;
+}
+
+static json_t *make_copy(const struct leaderless_shards *leaderless, group_id group)
+{
+    for (size_t i = 0; i < node_leaderless_count(leaderless); i++) {
+        group_id here = 0;
+        const uint64_t applied = node_leaderless_applied(leaderless, i, &here);
+        if (here != group) {
+            continue;
+        }
+        struct leaderless_status copy;
+        node_leaderless_status(leaderless, i, &copy);
+        json_t *json = json_pack("{s:b}", "complete", copy.is_whole);
+        set_count(json, "applied", applied);
+        set_count(json, "tombstones", copy.forgettable);
+        (void)json_object_set_new(json, "backlog", make_backlog(&copy));
+        return json;
+    }
+    return json_null();
+}
+
+bool http_inspect_find_group(struct http_session *http, struct bytes text, group_id *out_group)
+{
+    if (!http_cluster_is_known(http)) {
+        return false;
+    }
+    const struct cluster_map *map = node_map(http->session->front->node->ctx);
+    int64_t id = 0;
+    if (!bytes_to_int64(text, &id) || id < 0 || id > UINT32_MAX ||
+        (id != CLUSTER_GROUP_ROOT && cluster_map_shard(map, (group_id)id) == NULL)) {
+        http_answer_error(http, 404, "not_found", "there is no such shard: /status lists them",
+                          text);
+        return false;
+    }
+    *out_group = (group_id)id;
+    return true;
+}
+
+void http_inspect_shard(struct http_session *http, const struct http_words *words)
+{
+    const struct node *node = http->session->front->node;
+    group_id id = 0;
+    if (!http_inspect_find_group(http, words->at[0], &id)) {
+        return;
+    }
+    json_t *json = json_object();
+    set_count(json, "shard", id);
+    set_node(json, "node", node_self(node->ctx));
+    (void)json_object_set_new(json, "raft", make_raft(http->session, id));
+    (void)json_object_set_new(json, "leaderless", make_copy(node->leaderless, id));
+    http_answer_json(http, 200, json);
+}
+
+/* --- Lag --- */
+
+static void add_lag(json_t *lags, group_id shard, node_id node, uint64_t entries)
+{
+    if (entries > 0) {
+        json_t *json = json_object();
+        set_count(json, "shard", shard);
+        set_node(json, "node", node);
+        set_count(json, "entries", entries);
+        (void)json_array_append_new(lags, json);
+    }
+}
+
+static void add_followers(json_t *lags, const struct node *node, size_t place)
+{
+    struct node_group_status group;
+    node_group_status(node->groups, place, &group);
+    const struct cluster_map *map = node_map(node->ctx);
+    for (size_t i = 0; group.role == RAFT_LEADER && i < map->node_count; i++) {
+        uint64_t lag = 0;
+        if (node_group_lag(node->control, place, map->nodes[i].id, &lag)) {
+            add_lag(lags, group.group, map->nodes[i].id, lag);
+        }
+    }
+}
+
+void http_inspect_lag(struct http_session *http, const struct http_words *words)
+{
+    (void)words;
+    if (!http_cluster_is_known(http)) {
+        return;
+    }
+    const struct node *node = http->session->front->node;
+    json_t *lags = json_array();
+    for (size_t place = 0; place < node_group_count(node->groups); place++) {
+        add_followers(lags, node, place);
+    }
+    for (size_t place = 0; place < node_leaderless_count(node->leaderless); place++) {
+        struct leaderless_status copy;
+        node_leaderless_status(node->leaderless, place, &copy);
+        for (size_t i = 0; i < copy.peer_count; i++) {
+            add_lag(lags, copy.group, copy.peers[i].node, copy.peers[i].operations);
+        }
+    }
+    http_answer_json(http, 200, json_pack("{s:o}", "lag", lags));
+}

@@ -1,0 +1,597 @@
+/* The JSON of /status: the cluster as this node sees it. */
+#include "front/http/admin/cluster.h"
+#include "front/http/admin/split_brain.h"
+#include "front/http/admin/upgrade.h"
+#include "front/http/answer.h"
+#include "front/http/console/profile.h"
+#include "front/stats/lagging_replicas.h"
+#include "node/control/health/availability.h"
+#include "node/control/map/events.h"
+#include "node/control/membership/set_aside.h"
+#include "node/control/rebalance/resharding.h"
+#include "node/leaderless/inspect/replica_status.h"
+#include "node/leaderless/storage/conflicts.h"
+
+#include <stdio.h>
+
+/* What is found out while the shards are gone through. */
+struct overview {
+    const struct front *front;
+    const struct cluster_map *map; /* NULL while the cluster is not known. */
+    struct node_status status;
+    size_t alive;
+    size_t leaderless; /* Groups that are here, and have no leader that this node knows. */
+    group_id leaderless_first;
+    size_t moving;
+    size_t unavailable; /* Shards with too few running replicas. */
+    struct fault_tolerance tolerance;
+    /* The fewest running replicas that a group has beyond a majority; below 0: no majority. */
+    int spare;
+    group_id spare_group;
+    bool leads;     /* Some group. */
+    bool has_cells; /* Some process has several. */
+    /* By place in the map. */
+    json_t *led[CLUSTER_NODES_MAX]; /* Owned until they are part of the page. */
+    /* Of groups that this node leads, the largest. */
+    bool has_lag[CLUSTER_NODES_MAX];
+    const struct cluster_shard *stalled_shard; /* The first below a majority, or NULL. */
+    uint64_t lags[CLUSTER_NODES_MAX];
+};
+
+/* --- Looking ---------------------------------------------------------------------------------- */
+
+static void look_at_group(struct overview *overview, const struct cluster_shard *shard)
+{
+    int live = 0;
+    for (size_t i = 0; i < shard->replicas.count; i++) {
+        live += node_is_up(overview->front->node->control, shard->replicas.nodes[i]) ? 1 : 0;
+    }
+    const int spare = live - ((int)shard->replicas.count / 2 + 1);
+    if (spare < overview->spare) {
+        overview->spare = spare;
+        overview->spare_group = shard->group;
+    }
+    if (spare < 0 && shard->group != CLUSTER_GROUP_ROOT && overview->stalled_shard == NULL) {
+        overview->stalled_shard = shard;
+    }
+    overview->unavailable += shard->group != CLUSTER_GROUP_ROOT &&
+                             !shard_is_available(overview->front->node->control, shard);
+    overview->moving += cluster_shard_is_moving(shard) ? 1 : 0;
+    const struct cluster_node *leader = cluster_map_node(
+        overview->map, node_group_leader(overview->front->node->control, shard->group));
+    if (leader != NULL && shard->group != CLUSTER_GROUP_ROOT) {
+        (void)json_array_append_new(overview->led[leader - overview->map->nodes],
+                                    http_json_of_count(shard->group));
+    }
+}
+
+static void look_at_replica(struct overview *overview, size_t place)
+{
+    const struct cluster_map *map = overview->map;
+    struct node_group_status group;
+    node_group_status(overview->front->node->groups, place, &group);
+    if (node_group_leader(overview->front->node->control, group.group) == NODE_NONE) {
+        overview->leaderless_first =
+            overview->leaderless == 0 ? group.group : overview->leaderless_first;
+        overview->leaderless++;
+    }
+    for (size_t i = 0; i < map->node_count && group.role == RAFT_LEADER; i++) {
+        uint64_t lag = 0;
+        if (node_group_lag(overview->front->node->control, place, map->nodes[i].id, &lag)) {
+            overview->lags[i] = lag > overview->lags[i] ? lag : overview->lags[i];
+            overview->has_lag[i] = true;
+            overview->leads = true;
+        }
+    }
+}
+
+static void look(struct overview *overview)
+{
+    const struct cluster_map *map = overview->map;
+    overview->spare = CLUSTER_REPLICAS_MAX;
+    if (map != NULL) {
+        overview->tolerance = node_fault_tolerance(overview->front->node->control);
+    }
+    for (size_t i = 0; map != NULL && i < map->node_count; i++) {
+        overview->alive += node_is_up(overview->front->node->control, map->nodes[i].id) ? 1 : 0;
+        overview->led[i] = json_array();
+        overview->has_cells = overview->has_cells || map->nodes[i].first_cell != 0;
+    }
+    for (size_t i = 0; map != NULL && i <= map->shard_count; i++) {
+        look_at_group(overview, i == 0 ? &map->root : &map->shards[i - 1]);
+    }
+    for (size_t i = 0; map != NULL && i < node_group_count(overview->front->node->groups); i++) {
+        look_at_replica(overview, i);
+    }
+}
+
+/* --- The verdict ------------------------------------------------------------------------------ */
+
+static void print_group(struct buf *out, group_id group)
+{
+    if (group == CLUSTER_GROUP_ROOT) {
+        buf_append_text(out, "the cluster map");
+    } else {
+        buf_append_format(out, "shard %u", group);
+    }
+}
+
+/* What goes on although a majority of its replicas cannot be reached. */
+static const char *what_is_left(const struct overview *overview, group_id group)
+{
+    if (group == CLUSTER_GROUP_ROOT) {
+        return "members and keyspaces stay as they are";
+    }
+    const struct cluster_shard *shard = cluster_map_shard(overview->map, group);
+    if (shard_replicas_running(overview->front->node->control, shard) == 0) {
+        return "none of its keys is served";
+    }
+    return cluster_shard_is_leaderless(overview->map, shard)
+               ? "only LEVEL one and causal are served"
+               : "only LEVEL local reads are served";
+}
+
+static void print_spare(struct buf *out, const struct overview *overview)
+{
+    /* A process has one replica of a group at most, so the number holds for whole processes. */
+    const bool has_cells = overview->has_cells;
+    if (overview->spare < 0) {
+        buf_append_text(out, ", ");
+        print_group(out, overview->spare_group);
+        buf_append_format(out, " is below a majority: %s",
+                          what_is_left(overview, overview->spare_group));
+        if (overview->spare_group == CLUSTER_GROUP_ROOT && overview->stalled_shard != NULL) {
+            const group_id group = overview->stalled_shard->group;
+            buf_append_format(out, ", and shard %u is below a majority: %s", group,
+                              what_is_left(overview, group));
+        }
+    } else if (overview->leaderless > 0) {
+        buf_append_text(out, ", requests wait for an election");
+    } else if (overview->tolerance.may_fail == 0) {
+        buf_append_format(out, ", no further %s may fail", has_cells ? "process" : "node");
+    } else if (overview->tolerance.may_fail == 1) {
+        buf_append_format(out, ", one more %s may fail", has_cells ? "process" : "node");
+    } else {
+        buf_append_format(out, ", %d more %s may fail", overview->tolerance.may_fail,
+                          has_cells ? "processes" : "nodes");
+    }
+}
+
+static void print_leaders(struct buf *out, const struct overview *overview)
+{
+    if (overview->leaderless == 0 && overview->unavailable > 0) {
+        buf_append_format(out, "%zu %s unavailable", overview->unavailable,
+                          overview->unavailable == 1 ? "shard is" : "shards are");
+    } else if (overview->leaderless == 0) {
+        buf_append_text(out, "every shard has a leader");
+    } else if (overview->leaderless == 1) {
+        print_group(out, overview->leaderless_first);
+        buf_append_text(out, " has no leader");
+    } else {
+        buf_append_format(out, "%zu groups have no leader", overview->leaderless);
+    }
+}
+
+static void print_broken_links(struct buf *out, const struct control *control)
+{
+    const struct broken_link *links = NULL;
+    const size_t count = node_broken_links(control, &links);
+    if (count > 0) {
+        buf_append_format(out, "; node %u cannot reach node %u", links[0].from, links[0].to);
+    }
+    if (count > 1) {
+        buf_append_format(out, ", and %s%zu more %s broken",
+                          count == BROKEN_LINKS_MAX ? "at least " : "", count - 1,
+                          count == 2 ? "link is" : "links are");
+    }
+}
+
+static void print_known(struct buf *out, const struct overview *overview)
+{
+    const struct cluster_map *map = overview->map;
+    uint64_t largest = 0;
+    buf_append_format(out, "%zu/%zu nodes, ", overview->alive, map->node_count);
+    print_leaders(out, overview);
+    for (size_t i = 0; i < map->node_count; i++) {
+        largest = overview->lags[i] > largest ? overview->lags[i] : largest;
+    }
+    if (overview->leads) {
+        buf_append_format(out, ", largest lag %llu entries", (unsigned long long)largest);
+    }
+    if (overview->moving > 0) {
+        buf_append_format(out, ", %zu %s moving", overview->moving,
+                          overview->moving == 1 ? "group is" : "groups are");
+    }
+    for (size_t i = 0; i < map->node_count; i++) {
+        if (map->nodes[i].replaces != NODE_NONE) {
+            buf_append_format(out, ", node %u is replacing node %u", map->nodes[i].id,
+                              map->nodes[i].replaces);
+        }
+    }
+    if (overview->tolerance.behind > 0 && overview->spare >= 0 && overview->leaderless == 0) {
+        buf_append_format(out, ", %zu %s cannot acknowledge writes", overview->tolerance.behind,
+                          overview->tolerance.behind == 1 ? "replica" : "replicas");
+    }
+    print_spare(out, overview);
+    print_broken_links(out, overview->front->node->control);
+}
+
+/* One sentence a person can act on. */
+static json_t *make_verdict(const struct overview *overview)
+{
+    struct buf text = {0};
+    const char *waiting_for = overview->status.waiting_for;
+    if (!overview->status.booted || overview->map == NULL) {
+        buf_append_format(&text, "starting: %s", waiting_for);
+    } else {
+        print_known(&text, overview);
+        http_split_brain_print_verdict(&text, overview->front->node);
+        if (waiting_for[0] != '\0') {
+            buf_append_format(&text, "; %s", waiting_for);
+        }
+    }
+    json_t *json = json_stringn((const char *)buf_bytes(&text).data, buf_size(&text));
+    buf_deinit(&text);
+    return json;
+}
+
+/* --- Nodes ------------------------------------------------------------------------------------ */
+
+static json_t *make_set_aside(const struct control *control)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; node_set_aside_at(control, i) != NULL; i++) {
+        const struct set_aside *notice = node_set_aside_at(control, i);
+        (void)json_array_append_new(
+            list, json_pack("{s:o,s:I,s:o}", "address",
+                            http_json_of_bytes(cluster_address_bytes(&notice->holder)),
+                            "directories", (json_int_t)notice->count, "newest",
+                            http_json_of_bytes(bytes_of_text(notice->path))));
+    }
+    return list;
+}
+
+/* By name of the listener; "peer" is the one for other nodes. */
+static json_t *make_addresses(const struct front *front, node_id id, const char *peer_address)
+{
+    json_t *json = json_pack("{s:s}", "peer", peer_address);
+    struct client_address addresses[LISTENERS_MAX];
+    const size_t count = node_client_addresses(front->node->control, id, addresses);
+    for (size_t i = 0; i < count; i++) {
+        char text[CLIENT_HOST_SIZE + 8];
+        const bool is_v6 = strchr(addresses[i].host, ':') != NULL;
+        (void)snprintf(text, sizeof text, "%s%s%s:%u", is_v6 ? "[" : "", addresses[i].host,
+                       is_v6 ? "]" : "", (unsigned)addresses[i].port);
+        (void)json_object_set_new(json, addresses[i].name, json_string(text));
+    }
+    return json;
+}
+
+/* A normal member that can be reached is "up": what operators look for first. */
+static const char *state_text(const struct overview *overview, const struct cluster_node *node)
+{
+    if (!node_is_up(overview->front->node->control, node->id)) {
+        return "unreachable";
+    }
+    return node->state == CLUSTER_NODE_NORMAL ? "up" : cluster_node_state_text(node->state);
+}
+
+static json_t *make_node(const struct overview *overview, node_id id, const char *address)
+{
+    char text[48];
+    json_t *json = json_object();
+    (void)snprintf(text, sizeof text, "%016llx-%u", (unsigned long long)overview->status.cluster_id,
+                   id);
+    (void)json_object_set_new(json, "number", http_json_of_count(id));
+    (void)json_object_set_new(json, "id", json_string(text));
+    (void)json_object_set_new(json, "addresses", make_addresses(overview->front, id, address));
+    return json;
+}
+
+static json_t *make_member(const struct overview *overview, size_t at)
+{
+    const struct cluster_node *node = &overview->map->nodes[at];
+    json_t *json = make_node(overview, node->id, node->peer.text);
+    (void)json_object_set_new(json, "state", json_string(state_text(overview, node)));
+    (void)json_object_set_new(json, "member", json_string(cluster_node_state_text(node->state)));
+    const struct cluster_node *first = cluster_map_node_by_nonce(overview->map, node->first_cell);
+    if (first != NULL) {
+        (void)json_object_set_new(json, "first_cell", http_json_of_count(first->id));
+    }
+    if (node->evicts_leaders) {
+        (void)json_object_set_new(json, "evicted", json_true());
+    }
+    (void)json_object_set_new(json, "leads", overview->led[at]);
+    (void)json_object_set_new(
+        json, "lag", overview->has_lag[at] ? http_json_of_count(overview->lags[at]) : json_null());
+    return json;
+}
+
+/* While the cluster forms: of the list, who has a connection. */
+static json_t *make_listed(const struct overview *overview, const struct node_peer_status *peer)
+{
+    const bool is_up = peer->connected || peer->id == overview->status.self;
+    json_t *json = make_node(overview, peer->id, peer->address);
+    (void)json_object_set_new(json, "state", json_string(is_up ? "up" : "unreachable"));
+    (void)json_object_set_new(json, "member", json_null());
+    (void)json_object_set_new(json, "leads", json_array());
+    (void)json_object_set_new(json, "lag", json_null());
+    return json;
+}
+
+static json_t *make_nodes(const struct overview *overview)
+{
+    json_t *nodes = json_array();
+    const struct cluster_map *map = overview->map;
+    for (size_t i = 0; map != NULL && i < map->node_count; i++) {
+        (void)json_array_append_new(nodes, make_member(overview, i));
+    }
+    for (size_t i = 0; map == NULL && i < overview->status.peer_count; i++) {
+        (void)json_array_append_new(nodes, make_listed(overview, &overview->status.peers[i]));
+    }
+    return nodes;
+}
+
+static json_t *make_broken_links(const struct control *control)
+{
+    const struct broken_link *links = NULL;
+    const size_t count = node_broken_links(control, &links);
+    json_t *all = json_array();
+    for (size_t i = 0; i < count; i++) {
+        (void)json_array_append_new(all, json_pack("{s:I,s:I}", "from", (json_int_t)links[i].from,
+                                                   "to", (json_int_t)links[i].to));
+    }
+    return all;
+}
+
+/* --- Keyspaces and shards --------------------------------------------------------------------- */
+
+static json_t *make_keyspaces(const struct overview *overview)
+{
+    json_t *keyspaces = json_array();
+    const struct cluster_map *map = overview->map;
+    for (size_t i = 0; map != NULL && i < map->keyspace_count; i++) {
+        if (map->keyspaces[i].succeeds == KEYSPACE_NONE) {
+            (void)json_array_append_new(
+                keyspaces,
+                http_keyspace_json(overview->front->node->control, map, &map->keyspaces[i]));
+        }
+    }
+    return keyspaces;
+}
+
+/* A number that only a node with a replica knows. */
+static json_t *make_known(uint64_t value, bool is_known)
+{
+    return is_known ? http_json_of_count(value) : json_null();
+}
+
+static json_t *make_shard(const struct overview *overview,
+                          const struct cluster_shard *shard,
+                          const struct node_group_status *here)
+{
+    const struct cluster_keyspace *keyspace = cluster_map_keyspace(overview->map, shard->keyspace);
+    const node_id leader = node_group_leader(overview->front->node->control, shard->group);
+    json_t *json = json_object();
+    (void)json_object_set_new(json, "id", http_json_of_count(shard->group));
+    (void)json_object_set_new(
+        json, "keyspace",
+        keyspace != NULL ? http_json_of_bytes(cluster_name_bytes(&keyspace->name)) : json_null());
+    (void)json_object_set_new(json, "leader", make_known(leader, leader != NODE_NONE));
+    if (keyspace != NULL && keyspace->leader_zone.text[0] != '\0') {
+        const struct cluster_node *node = cluster_map_node(overview->map, leader);
+        (void)json_object_set_new(
+            json, "in_leader_zone",
+            json_boolean(node != NULL && strcmp(node->zone.text, keyspace->leader_zone.text) == 0));
+    }
+    if (shard->pinned_leader != NODE_NONE) {
+        (void)json_object_set_new(json, "pinned", http_json_of_count(shard->pinned_leader));
+    }
+    json_t *replicas = json_array();
+    for (size_t i = 0; i < shard->replicas.count; i++) {
+        (void)json_array_append_new(replicas, http_json_of_count(shard->replicas.nodes[i]));
+    }
+    (void)json_object_set_new(json, "replicas", replicas);
+    (void)json_object_set_new(
+        json, "available", json_boolean(shard_is_available(overview->front->node->control, shard)));
+    (void)json_object_set_new(json, "term", make_known(here->term, here->term > 0));
+    (void)json_object_set_new(json, "commit", make_known(here->commit_index, here->term > 0));
+    (void)json_object_set_new(json, "applied", make_known(here->applied_index, here->term > 0));
+    return json;
+}
+
+/* Shards, and the groups that are here, are both in order of id. */
+static json_t *make_shards(const struct overview *overview, json_t **out_root)
+{
+    json_t *shards = json_array();
+    const struct cluster_map *map = overview->map;
+    const struct groups *groups = overview->front->node->groups;
+    size_t place = 0;
+    *out_root = json_null();
+    for (size_t i = 0; map != NULL && i <= map->shard_count; i++) {
+        const struct cluster_shard *shard = i == 0 ? &map->root : &map->shards[i - 1];
+        struct node_group_status here = {0};
+        while (place < node_group_count(groups)) {
+            node_group_status(groups, place, &here);
+            if (here.group >= shard->group) {
+                break;
+            }
+            place++;
+        }
+        if (here.group != shard->group) {
+            here = (struct node_group_status){0};
+        }
+        const struct cluster_keyspace *of = cluster_map_keyspace(map, shard->keyspace);
+        if (of != NULL && of->succeeds != KEYSPACE_NONE) {
+            continue; /* Of no use to anybody yet. */
+        }
+        json_t *json = make_shard(overview, shard, &here);
+        if (i == 0) {
+            *out_root = json;
+        } else {
+            (void)json_array_append_new(shards, json);
+        }
+    }
+    return shards;
+}
+
+/* A string: it has more digits than a double. */
+static json_t *make_stamp(hlc_time time)
+{
+    return json_sprintf("%llu", (unsigned long long)time);
+}
+
+static json_t *make_vector(const struct leaderless_status *status)
+{
+    json_t *applied = json_object();
+    json_t *last_write = json_object();
+    for (size_t i = 0; i < status->applied.count; i++) {
+        char origin[16];
+        (void)snprintf(origin, sizeof origin, "%u", status->applied.entries[i].origin);
+        (void)json_object_set_new(applied, origin, make_stamp(status->applied.entries[i].hlc));
+        (void)json_object_set_new(last_write, origin, make_stamp(status->last_writes[i]));
+    }
+    return json_pack("{sososo}", "floor", make_stamp(status->applied.floor), "applied", applied,
+                     "last_write", last_write);
+}
+
+/* The version vector of each complete copy, by shard. */
+static json_t *make_vectors(const struct leaderless_shards *leaderless, size_t count)
+{
+    json_t *vectors = json_object();
+    for (size_t i = 0; i < count; i++) {
+        struct leaderless_status status;
+        char shard[16];
+        node_leaderless_status(leaderless, i, &status);
+        (void)snprintf(shard, sizeof shard, "%u", status.group);
+        if (status.is_whole) {
+            (void)json_object_set_new(vectors, shard, make_vector(&status));
+        }
+    }
+    return vectors;
+}
+
+/* Of keyspaces without a leader: who has not got yet what was written here. */
+static json_t *make_copies(const struct leaderless_shards *leaderless)
+{
+    struct leaderless_summary summary;
+    node_leaderless_summary(leaderless, &summary);
+    if (summary.count == 0) {
+        return json_null();
+    }
+    json_t *backlog = json_array();
+    for (size_t i = 0; i < summary.peer_count; i++) {
+        const struct leaderless_backlog *peer = &summary.peers[i];
+        json_t *json = json_object();
+        (void)json_object_set_new(json, "node", http_json_of_count(peer->node));
+        (void)json_object_set_new(json, "writes", http_json_of_count(peer->operations));
+        (void)json_object_set_new(json, "bytes", http_json_of_count(peer->bytes));
+        (void)json_object_set_new(json, "age_ms", http_json_of_count(peer->age_ms));
+        (void)json_array_append_new(backlog, json);
+    }
+    json_t *json = json_object();
+    (void)json_object_set_new(json, "shards", http_json_of_count(summary.count));
+    (void)json_object_set_new(json, "backlog", backlog);
+    (void)json_object_set_new(json, "conflicts",
+                              http_json_of_count(node_conflict_total(leaderless)));
+    (void)json_object_set_new(json, "forgettable", http_json_of_count(summary.forgettable));
+    (void)json_object_set_new(json, "comparisons", http_json_of_count(summary.comparisons));
+    (void)json_object_set_new(json, "repairs", http_json_of_count(summary.repairs));
+    (void)json_object_set_new(json, "differing", http_json_of_count(summary.differing));
+    (void)json_object_set_new(json, "waits_for",
+                              make_known(summary.waits_for, summary.waits_for != NODE_NONE));
+    (void)json_object_set_new(json, "vectors", make_vectors(leaderless, summary.count));
+    return json;
+}
+
+/* --- The page --------------------------------------------------------------------------------- */
+
+static json_t *make_listener(const struct front_listener *listener)
+{
+    json_t *json = json_object();
+    (void)json_object_set_new(json, "name", json_string(listener->name));
+    (void)json_object_set_new(json, "port", http_json_of_count(listener->port));
+    (void)json_object_set_new(json, "moved", json_string(moved_rule_text(listener->moved)));
+    (void)json_object_set_new(json, "requests", http_json_of_count(listener->requests));
+    (void)json_object_set_new(json, "forwarded", http_json_of_count(listener->forwarded));
+    (void)json_object_set_new(json, "moved_answers", http_json_of_count(listener->moved_answers));
+    return json;
+}
+
+/* Replicas on their way to other nodes; null when all are where they are to be. */
+static json_t *make_moves(const struct overview *overview)
+{
+    const struct control *control = overview->front->node->control;
+    const struct node_moves moves = node_moves(control);
+    struct node_move_status status;
+    if (moves.since_ms == 0) {
+        return json_null();
+    }
+    node_move_status(control, &status);
+    const size_t left = status.moving + status.misplaced;
+    json_t *json = json_object();
+    (void)json_object_set_new(json, "done", http_json_of_count(moves.done));
+    (void)json_object_set_new(json, "left", http_json_of_count(left));
+    http_json_set_time(json, moves.since_ms, moves.done, left);
+    if (overview->spare < 0) { /* Without a majority the moves may never end. */
+        (void)json_object_set_new(json, "seconds_left", json_null());
+    }
+    return json;
+}
+
+/* What this node has handed over in reshards since its start, and how long keys were on their way.
+ */
+static json_t *make_handed_over(const struct control *control)
+{
+    const struct resharding_stats *stats = node_resharding_stats(control);
+    json_t *pauses = json_array();
+    for (size_t i = 0; i < RESHARDING_PAUSES; i++) {
+        json_t *pause = json_object();
+        const uint32_t ms = resharding_pause_ms(i);
+        (void)json_object_set_new(pause, "up_to_ms", make_known(ms, ms > 0));
+        (void)json_object_set_new(pause, "count", http_json_of_count(stats->pauses[i]));
+        (void)json_array_append_new(pauses, pause);
+    }
+    json_t *json = json_object();
+    (void)json_object_set_new(json, "bytes", http_json_of_count(stats->bytes));
+    (void)json_object_set_new(json, "pieces", http_json_of_count(stats->pieces));
+    (void)json_object_set_new(json, "longest_pause_ms", http_json_of_count(stats->pause_max_ms));
+    (void)json_object_set_new(json, "pauses", pauses);
+    return json;
+}
+
+void http_status_print(struct buf *out, const struct front *front)
+{
+    struct overview overview = {.front = front, .map = node_map(front->node->ctx)};
+    node_status(front->node, &overview.status);
+    look(&overview);
+    json_t *listeners = json_array();
+    for (size_t i = 0; i < front->listener_count; i++) {
+        (void)json_array_append_new(listeners, make_listener(&front->listeners[i]));
+    }
+    json_t *map_group = NULL;
+    json_t *shards = make_shards(&overview, &map_group);
+    const uint64_t version = overview.map != NULL ? overview.map->version : 0;
+    json_t *root = json_object();
+    (void)json_object_set_new(root, "verdict", make_verdict(&overview));
+    (void)json_object_set_new(root, "nodes", make_nodes(&overview));
+    (void)json_object_set_new(root, "broken_links", make_broken_links(front->node->control));
+    (void)json_object_set_new(root, "keyspaces", make_keyspaces(&overview));
+    (void)json_object_set_new(root, "shards", shards);
+    console_profile_add_status(root, front);
+    (void)json_object_set_new(root, "map_version", http_json_of_count(version));
+    (void)json_object_set_new(root, "map_group", map_group);
+    (void)json_object_set_new(root, "may_fail", json_integer(overview.tolerance.may_fail));
+    (void)json_object_set_new(root, "refills", refills_json(front->node));
+    (void)json_object_set_new(root, "moves", make_moves(&overview));
+    (void)json_object_set_new(root, "leaderless", make_copies(front->node->leaderless));
+    (void)json_object_set_new(root, "handed_over", make_handed_over(front->node->control));
+    (void)json_object_set_new(root, "listeners", listeners);
+    (void)json_object_set_new(root, "self", http_json_of_count(overview.status.self));
+    (void)json_object_set_new(root, "version", json_string(QUORATE_VERSION));
+    (void)json_object_set_new(root, "upgrade", http_upgrade_json(front->node));
+    (void)json_object_set_new(root, "waiting_for", json_string(overview.status.waiting_for));
+    http_split_brain_add(root, front);
+    (void)json_object_set_new(root, "set_aside", make_set_aside(front->node->control));
+    http_print_json(out, root);
+}

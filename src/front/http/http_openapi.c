@@ -1,8 +1,0 @@
-#include "front/http/http_openapi.h"
-
-#include "front/openapi_native.h" /* Generated: scripts/embed.cmake. */
-
-struct bytes http_openapi(void)
-{
-    return bytes_of(openapi_native, sizeof openapi_native);
-}

@@ -1,0 +1,83 @@
+/* The query parameters and request headers of the native interface, and the check that a request
+ * has only those which its route honours.
+ *
+ * DESIGN
+ *
+ * Each route declares a set of inputs (routes.h). A name that is known here, in any letter
+ * case, is refused unless the route has it and it is written as its handler looks it up. So no
+ * handler can drop a TTL or a condition in silence. Any other name is accepted, as it was in 0.1.0,
+ * and reported in the response header Quorate-Ignored.
+ */
+#ifndef Q_FRONT_HTTP_INPUTS_H
+#define Q_FRONT_HTTP_INPUTS_H
+
+#include "front/http/session.h"
+
+/* X(constant, is a header, name, component in the OpenAPI file). One name may have several rows,
+ * where it means different things. No route has the rows without a component. */
+#define HTTP_INPUT_ROWS(X)                                                                         \
+    X(LEVEL, false, "level", "level")                                                              \
+    X(MAXSTALE, false, "maxstale", "maxstale")                                                     \
+    X(WAIT, false, "wait", "wait")                                                                 \
+    X(INSPECT, false, "inspect", "inspect")                                                        \
+    X(TTL, false, "ttl", "ttl")                                                                    \
+    X(INCREMENT, false, "increment", "increment")                                                  \
+    X(PREFIX, false, "prefix", "prefix")                                                           \
+    X(AFTER, false, "after", "after")                                                              \
+    X(CURSOR, false, "cursor", "cursor")                                                           \
+    X(LIMIT, false, "limit", "limit")                                                              \
+    X(VALUES, false, "values", "values")                                                           \
+    X(SNAPSHOT, false, "snapshot", "snapshot")                                                     \
+    X(READY_LEVEL, false, "level", "ready-level")                                                  \
+    X(CHANGES_FROM, false, "from", "changes-from")                                                 \
+    X(CHANGES_WAIT, false, "wait", "changes-wait")                                                 \
+    X(CHANGES_LIMIT, false, "limit", "changes-limit")                                              \
+    X(FORCE, false, "force", "force")                                                              \
+    X(LOCATE_KEY, false, "for", "locate-for")                                                      \
+    X(COMMANDS_ALLOW, false, "allow", "commands-allow")                                            \
+    X(CUT_PAGE, false, "page", "cut-page")                                                         \
+    X(CUT_FROM, false, "from", "cut-from")                                                         \
+    X(CUT_TO, false, "to", "cut-to")                                                               \
+    X(CUT_ALIVE, false, "alive", "cut-alive")                                                      \
+    X(CUT_FORMAT, false, "record_format", "cut-format")                                            \
+    X(PAUSE_FACTOR, false, "factor", "pause-factor")                                               \
+    X(TOKEN, true, "Quorate-Token", "Quorate-Token")                                               \
+    X(ID, true, "Idempotency-Key", "Idempotency-Key")                                              \
+    X(IF_MATCH, true, "If-Match", "If-Match")                                                      \
+    X(IF_NONE_MATCH, true, "If-None-Match", "If-None-Match")                                       \
+    X(LAST_EVENT_ID, true, "Last-Event-ID", "Last-Event-ID")                                       \
+    X(ENCODING, true, "Content-Encoding", "Content-Encoding")                                      \
+    X(RANGE, true, "Content-Range", "Content-Range")                                               \
+    X(METHOD_OVERRIDE, true, "X-HTTP-Method-Override", NULL)                                       \
+    X(TOLD_LEVEL, true, "Quorate-Level", NULL)                                                     \
+    X(TOLD_VERSION, true, "Quorate-Version", NULL)                                                 \
+    X(BATCH_ATOMIC, false, "atomic", NULL)                                                         \
+    X(BATCH_BY, false, "by", NULL)                                                                 \
+    X(BATCH_IF_MATCH, false, "if_match", NULL)                                                     \
+    X(BATCH_IF_NONE_MATCH, false, "if_none_match", NULL)
+
+enum http_input_id {
+#define X(constant, is_header, name, component) HTTP_INPUT_##constant,
+    HTTP_INPUT_ROWS(X)
+#undef X
+        HTTP_INPUT_COUNT
+};
+
+/* A set of inputs is a sum of these. */
+#define HTTP_TAKES(constant) (UINT64_C(1) << HTTP_INPUT_##constant)
+
+_Static_assert(HTTP_INPUT_COUNT <= 64, "a set of inputs is one word");
+
+struct http_input {
+    bool is_header;
+    struct bytes name;
+    const char *component;
+};
+
+/* Static. */
+const struct http_input *http_input(enum http_input_id id);
+
+/* Checks the request against the set that its route declares. False: it has been answered. */
+bool http_inputs_admit(struct http_session *http, uint64_t declared);
+
+#endif

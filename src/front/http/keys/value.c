@@ -1,0 +1,55 @@
+#include "front/http/keys/value.h"
+
+#include "base/text/base64.h"
+#include "front/http/json_text.h"
+
+#include <string.h>
+
+/* Clients remove the segments "." and ".." from a path before they send it (RFC 3986, 5.2.4). */
+static bool has_dot_segment(struct bytes key)
+{
+    size_t start = 0;
+    for (size_t i = 0; i <= key.size; i++) {
+        if (i < key.size && key.data[i] != '/') {
+            continue;
+        }
+        if ((i == start + 1 || i == start + 2) && key.data[start] == '.' &&
+            key.data[i - 1] == '.') {
+            return true;
+        }
+        start = i + 1;
+    }
+    return false;
+}
+
+void http_key_encode(struct buf *out, struct bytes key)
+{
+    const char *kept = has_dot_segment(key) ? "-_~:@" : "-._~:/@";
+    for (size_t i = 0; i < key.size; i++) {
+        const uint8_t c = key.data[i];
+        const bool is_plain = (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') ||
+                              (c >= 'A' && c <= 'Z') || (c != '\0' && strchr(kept, c) != NULL);
+        buf_append_format(out, is_plain ? "%c" : "%%%02X", c);
+    }
+}
+
+void http_key_print(struct buf *out, struct bytes key)
+{
+    buf_append_text(out, "\"");
+    http_key_encode(out, key);
+    buf_append_text(out, "\"");
+}
+
+void http_value_print(struct buf *out, struct bytes value)
+{
+    if (json_text_is_sound(value)) {
+        buf_append_text(out, "\"value\":");
+        json_text_print(out, value);
+        return;
+    }
+    const size_t size = base64_size(value.size);
+    buf_append_text(out, "\"value_base64\":\"");
+    base64_encode(value, buf_reserve(out, size));
+    buf_added(out, size);
+    buf_append_text(out, "\"");
+}

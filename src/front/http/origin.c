@@ -1,0 +1,193 @@
+#include "front/http/origin.h"
+
+#include "base/text/address.h"
+#include "front/http/answer.h"
+#include "node/control/health/routing_hints.h"
+
+#include <stdio.h>
+
+/* "scheme://host:port" without scheme, brackets and port; `null`, of a page without a home, stays
+ * as it is. */
+static struct bytes host_of(struct bytes origin)
+{
+    const uint8_t *end = origin.data + origin.size;
+    const uint8_t *host = origin.data;
+    for (size_t i = 0; i + 3 <= origin.size; i++) {
+        if (memcmp(origin.data + i, "://", 3) == 0) {
+            host = origin.data + i + 3;
+            break;
+        }
+    }
+    const char closer = host < end && *host == '[' ? ']' : ':';
+    host += closer == ']' ? 1 : 0;
+    const uint8_t *last = host < end ? memchr(host, closer, (size_t)(end - host)) : NULL;
+    return bytes_of(host, (size_t)((last != NULL ? last : end) - host));
+}
+
+/* v6, or what browsers take for v4: no name has a last part of digits. */
+static bool is_number(struct bytes host)
+{
+    size_t digits = 0;
+    while (digits < host.size &&
+           ((host.data[digits] >= '0' && host.data[digits] <= '9') || host.data[digits] == '.')) {
+        digits++;
+    }
+    return host.size > 0 && (memchr(host.data, ':', host.size) != NULL || digits == host.size);
+}
+
+static bool is_loopback(struct bytes host)
+{
+    char text[ADDRESS_HOST_SIZE_MAX];
+    const int size = snprintf(text, sizeof text, "%.*s", (int)host.size, (const char *)host.data);
+    return (size_t)size == host.size && host.size < sizeof text && address_names_loopback(text);
+}
+
+static uint8_t lower(uint8_t c)
+{
+    return c >= 'A' && c <= 'Z' ? (uint8_t)(c - 'A' + 'a') : c;
+}
+
+static bool is_same_host(struct bytes a, struct bytes b)
+{
+    size_t same = 0;
+    while (same < a.size && same < b.size && lower(a.data[same]) == lower(b.data[same])) {
+        same++;
+    }
+    return same == a.size && same == b.size;
+}
+
+static bool is_own(const struct node *node, struct bytes host)
+{
+    struct client_address addresses[LISTENERS_MAX];
+    const size_t count = node_client_addresses(node->control, node_self(node->ctx), addresses);
+    for (size_t i = 0; i < count; i++) {
+        if (is_same_host(bytes_of_text(addresses[i].host), host)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool is_origin(struct bytes origin, const char *host, uint16_t port)
+{
+    static const struct {
+        const char *name;
+        uint16_t port; /* Browsers leave it out. */
+    } schemes[] = {{"http", 80}, {"https", 443}};
+    const bool is_v6 = strchr(host, ':') != NULL;
+    for (size_t i = 0; i < sizeof schemes / sizeof schemes[0]; i++) {
+        char text[CLIENT_HOST_SIZE + 24];
+        char suffix[8] = "";
+        if (port != schemes[i].port) {
+            (void)snprintf(suffix, sizeof suffix, ":%u", (unsigned)port);
+        }
+        (void)snprintf(text, sizeof text, "%s://%s%.255s%s%s", schemes[i].name, is_v6 ? "[" : "",
+                       host, is_v6 ? "]" : "", suffix);
+        if (is_same_host(bytes_of_text(text), origin)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool http_origin_is_at(struct bytes origin, const char *host, uint16_t port)
+{
+    static const char *const loopback[] = {"localhost", "127.0.0.1", "::1"};
+    bool host_is_loopback = false;
+    bool origin_is_loopback = false;
+    for (size_t i = 0; i < sizeof loopback / sizeof loopback[0]; i++) {
+        host_is_loopback = host_is_loopback || strcmp(host, loopback[i]) == 0;
+        origin_is_loopback = origin_is_loopback || is_origin(origin, loopback[i], port);
+    }
+    return host_is_loopback ? origin_is_loopback : is_origin(origin, host, port);
+}
+
+bool http_origin_of_member(const struct control *control,
+                           node_id id,
+                           struct client_address *out_address)
+{
+    struct client_address addresses[LISTENERS_MAX];
+    const size_t count = node_client_addresses(control, id, addresses);
+    for (size_t i = 0; i < count; i++) {
+        if (addresses[i].protocol == CLIENT_HTTP && strcmp(addresses[i].name, "http") == 0) {
+            *out_address = addresses[i];
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool is_member(const struct node *node, struct bytes origin)
+{
+    const struct cluster_map *map = node_map(node->ctx);
+    for (size_t i = 0; map != NULL && i < map->node_count; i++) {
+        struct client_address address;
+        if (http_origin_of_member(node->control, map->nodes[i].id, &address) &&
+            http_origin_is_at(origin, address.host, address.port)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A number cannot be rebound: the page is from where the request goes. */
+static bool is_same_number(const struct http_request *request, struct bytes host)
+{
+    return is_number(host) && request->host.size > 0 && is_same_host(host, host_of(request->host));
+}
+
+/* A rebound name gets no further than the certificate. */
+static bool is_same_secure_origin(const struct http_request *request, struct bytes origin)
+{
+    const struct bytes scheme = bytes_of_text("https://");
+    return origin.size > scheme.size && memcmp(origin.data, scheme.data, scheme.size) == 0 &&
+           is_same_host(bytes_of(origin.data + scheme.size, origin.size - scheme.size),
+                        request->host);
+}
+
+bool http_origin_allow(struct http_session *http, struct bytes origin)
+{
+    struct buf *headers = &http->headers;
+    struct bytes method = {0};
+    buf_append_text(headers, "Access-Control-Allow-Origin: ");
+    buf_append(headers, origin);
+    buf_append_text(headers, "\r\nAccess-Control-Expose-Headers: *\r\n");
+    if (http->request.method != HTTP_METHOD_OTHER ||
+        !http_header_find(&http->request, "ACCESS-CONTROL-REQUEST-METHOD", &method)) {
+        return true;
+    }
+    buf_append_text(headers, "Access-Control-Allow-Methods: *\r\n"
+                             "Access-Control-Allow-Headers: Authorization, *\r\n"
+                             "Access-Control-Max-Age: 600\r\n");
+    http_answer_as(http, 204, NULL, bytes_of(NULL, 0));
+    return false;
+}
+
+bool http_origin_share(struct http_session *http)
+{
+    struct bytes origin = {0};
+    /* A request that was held has its headers from the first time. */
+    if (http->held.data != NULL || !http_header_find(&http->request, "ORIGIN", &origin) ||
+        !is_member(http->session->front->node, origin)) {
+        return true;
+    }
+    return http_origin_allow(http, origin);
+}
+
+bool http_origin_may_change(struct http_session *http)
+{
+    struct bytes origin = {0};
+    if (!http_header_find(&http->request, "ORIGIN", &origin)) {
+        return true;
+    }
+    const struct bytes host = host_of(origin);
+    if (is_loopback(host) || is_same_number(&http->request, host) ||
+        is_own(http->session->front->node, host) || is_member(http->session->front->node, origin) ||
+        is_same_secure_origin(&http->request, origin)) {
+        return true;
+    }
+    http_answer_error(http, 403, "foreign_origin",
+                      "a web page of another host may change nothing here; nothing was done",
+                      origin);
+    return false;
+}

@@ -1,0 +1,283 @@
+#include "front/http/session.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "base/os/heap.h"
+#include "front/acl/http_access.h"
+#include "front/http/admin/backup_snapshot.h"
+#include "front/http/admin/change.h"
+#include "front/http/keys/changes.h"
+#include "front/http/overflow.h"
+#include "front/request_level.h"
+#include "front/resp/commands/swap_gate.h"
+#include "front/stats/metrics.h"
+#include "front/stats/slow_entries.h"
+
+#include <jansson.h>
+
+/* Clients of HTTP/1.1 pass over it wherever an answer may begin (RFC 9110, 15.2). */
+static const char go_on[] = "HTTP/1.1 100 Continue\r\n\r\n";
+
+struct http_session *http_session_new(struct session *session)
+{
+    /* Else a page would lack, without a word, what there was no memory for. A process with several
+     * cells has set it before their threads began. */
+    json_malloc_t allocate = NULL;
+    json_get_alloc_funcs(&allocate, NULL);
+    if (allocate != heap_alloc_raw) {
+        json_set_alloc_funcs(heap_alloc_raw, heap_free);
+    }
+    struct http_session *http = heap_alloc(sizeof *http);
+    http->session = session;
+    http->dialect = &http_native;
+    session->pipeline.keeps_writes = true;
+    http_parser_init(&http->parser, HTTP_BODY_MAX);
+    return http;
+}
+
+void http_session_free(struct http_session *http)
+{
+    if (http == NULL) {
+        return;
+    }
+    audit_request_end(http, 0);
+    if (http->change != NULL) {
+        http_change_free(http->change);
+    } else if (http->cut != NULL) {
+        http_cut_free(http->cut);
+    } else if (http->task != NULL) {
+        http->task->abandon(http->task);
+    } else if (http->is_waiting) {
+        router_cancel(http->session->front->node->router, &http->node_request);
+    }
+    http_overflow_release(http);
+    buf_deinit(&http->output);
+    buf_deinit(&http->headers);
+    buf_deinit(&http->held);
+    buf_deinit(&http->kept);
+    heap_free(http->token);
+    heap_free(http);
+}
+
+/* --- Requests to the node --- */
+
+static void on_answer(struct node_request *request, struct bytes reply)
+{
+    struct http_session *http = request->owner;
+    metrics_judge(http->session->front->metrics, reply);
+    http->answered(request, reply);
+}
+
+void http_ask_node(struct http_session *http,
+                   void (*done)(struct node_request *request, struct bytes reply))
+{
+    Q_CHECK(!http->is_waiting);
+    http->answered = done;
+    http->node_request.done = on_answer;
+    http->node_request.owner = http;
+    http->node_request.pipeline = &http->session->pipeline;
+    http->is_waiting = true;
+    http_timer_start(http, &http->timer, &http->node_request);
+    router_submit(http->session->front->node->router, &http->node_request);
+}
+
+uint64_t http_note_time(const struct http_session *http,
+                        const struct request *request,
+                        uint64_t began_us)
+{
+    const struct front *front = http->session->front;
+    const struct cluster_keyspace *keyspace = node_keyspace(front->node->ctx, request->keyspace);
+    if (keyspace == NULL) {
+        return 0; /* It was dropped meanwhile. */
+    }
+    return metrics_answered(front->metrics, request->op,
+                            request_level_named(keyspace, request->level), began_us);
+}
+
+void http_timer_start(const struct http_session *http,
+                      struct http_timer *timer,
+                      struct node_request *ask)
+{
+    timer->began_us = metrics_begin(http->session->front->metrics);
+    slow_command_of_request(&timer->what, &ask->request);
+    ask->times = (struct request_times){0};
+}
+
+void http_timer_stop(const struct http_session *http,
+                     const struct http_timer *timer,
+                     const struct node_request *ask)
+{
+    const struct request asked = {.op = (enum op)timer->what.op,
+                                  .level = ask->request.level,
+                                  .keyspace = ask->request.keyspace};
+    const uint64_t took_us = http_note_time(http, &asked, timer->began_us);
+    if (slow_log_takes(&http->session->front->slow_log, took_us)) {
+        slow_entry_add(http->session, &timer->what, ask, took_us, "");
+    }
+}
+
+struct http_session *http_node_answered(struct node_request *request)
+{
+    struct http_session *http = request->owner;
+    Q_CHECK(http->is_waiting && request == &http->node_request);
+    http->is_waiting = false;
+    http_timer_stop(http, &http->timer, request);
+    return http;
+}
+
+/* --- Tasks --- */
+
+void http_await(struct http_session *http, struct http_task *task)
+{
+    Q_CHECK(!http->is_waiting);
+    http->task = task;
+    http->is_waiting = true;
+}
+
+void http_task_ended(struct http_session *http)
+{
+    Q_CHECK(http->is_waiting && http->task != NULL);
+    http->task = NULL;
+    http->is_waiting = false;
+}
+
+/* --- Input --- */
+
+void http_begin_early_answer(struct http_session *http)
+{
+    http->request.header_count = 0; /* They are those of the request before. */
+    http->is_head = false;
+    http->is_event_source = false;
+    http->close_after = true;
+}
+
+static void refuse_input(struct http_session *http)
+{
+    http_begin_early_answer(http);
+    http->dialect->refuse(http, http->parser.status, http->parser.error);
+}
+
+static bool has_room(const struct http_session *http)
+{
+    return !http->is_closing && !http->is_waiting && http->held.data == NULL &&
+           !http->session->login.is_waiting &&
+           buf_size(&http->output) < session_output_limit(http->session);
+}
+
+/* The request's slices point into the input, which moves when more arrives: that memory is set
+ * aside, and what follows the request becomes the input. */
+static void hold_request(struct http_session *http, size_t size)
+{
+    struct buf *input = &http->session->input;
+    const struct bytes all = buf_bytes(input);
+    http->held = *input;
+    *input = (struct buf){0};
+    buf_append(input, bytes_of(all.data + size, all.size - size));
+}
+
+bool http_awaits_swap(struct http_session *http, const struct cluster_keyspace *keyspace)
+{
+    swap_gate_follow_map(http->session->front);
+    http->awaits_swap = keyspace != NULL && swap_gate_is_closed(http->session->front, keyspace->id);
+    return http->awaits_swap;
+}
+
+static bool must_hold(const struct http_session *http)
+{
+    return http->session->login.is_waiting || http->awaits_swap;
+}
+
+static void serve(struct http_session *http)
+{
+    /* The requests of other dialects name no keyspace, so they wait for any SWAPDB. */
+    const bool is_native = http->dialect == &http_native;
+    http->awaits_swap = !is_native && http->session->front->swapping.closed_until_ms != 0;
+    if (is_native || (!http->awaits_swap && http_access_admits_dialect(http))) {
+        http->dialect->serve(http);
+    }
+}
+
+static void serve_held(struct http_session *http)
+{
+    serve(http);
+    if (!must_hold(http)) {
+        buf_deinit(&http->held);
+    }
+}
+
+void http_session_process(struct http_session *http)
+{
+    struct buf *input = &http->session->input;
+    if (http->task != NULL && http->task->go_on != NULL) {
+        http->task->go_on(http->task);
+    }
+    if (http->held.data != NULL && !http->session->login.is_waiting) {
+        serve_held(http);
+    }
+    while (has_room(http) && buf_size(input) > 0) {
+        size_t consumed = 0;
+        const int result = http_parse(&http->parser, input->data + input->start, buf_size(input),
+                                      &http->request, &consumed);
+        if (result == Q_EAGAIN && !http_access_admits_body(http)) {
+            break;
+        }
+        if (result == Q_EAGAIN && http->parser.expects_continue) {
+            http->parser.expects_continue = false;
+            buf_append_text(&http->output, go_on);
+        }
+        if (result == Q_EAGAIN) {
+            break;
+        }
+        if (result != Q_OK) {
+            refuse_input(http);
+            break;
+        }
+        if (http->request.expects_continue) {
+            buf_append_text(&http->output, go_on);
+        }
+        http->is_head = http->request.method == HTTP_METHOD_HEAD;
+        http->is_event_source =
+            http->dialect == &http_native && http_changes_is_event_source(&http->request);
+        http->close_after = !http->request.keep_alive;
+        http->is_last =
+            http->is_overflow || (http->session->is_finishing && consumed == buf_size(input));
+        if (http_overflow_admits(http)) {
+            serve(http);
+        }
+        if (must_hold(http)) {
+            hold_request(http, consumed);
+        } else {
+            buf_trim(input, consumed);
+        }
+    }
+    if (http->is_closing) {
+        buf_clear(input);
+    }
+}
+
+bool http_session_probe(struct http_session *http)
+{
+    /* A task that goes on may be in the middle of its answer, and writes by itself. */
+    const bool has_begun = http->task != NULL && http->task->go_on != NULL;
+    if (!http->is_waiting || has_begun || http->request.minor == 0) {
+        return false;
+    }
+    buf_append_text(&http->output, go_on);
+    return true;
+}
+
+size_t http_session_memory(const struct http_session *http)
+{
+    return http->kept.capacity + http->held.capacity +
+           (http->task != NULL ? http->task->memory : 0);
+}
+
+bool http_session_is_full(const struct http_session *http)
+{
+    return !has_room(http);
+}
+
+bool http_session_wants_close(const struct http_session *http)
+{
+    return http->is_closing;
+}

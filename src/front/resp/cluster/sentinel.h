@@ -1,0 +1,29 @@
+/* The part of Redis Sentinel's protocol that client libraries use to find a server.
+ *
+ * Libraries that take only one host all take a list of sentinels. So every listener answers as a
+ * sentinel, and names the leader of the first shard of keyspace 0 as the master. A listener of the
+ * mode `sentinel` does nothing else, for libraries that check what they are talking to.
+ */
+#ifndef Q_FRONT_RESP_CLUSTER_SENTINEL_H
+#define Q_FRONT_RESP_CLUSTER_SENTINEL_H
+
+#include "front/commands.h"
+
+struct front;
+struct session;
+
+/* What SENTINEL MASTERS lists. Commands that take a name accept any. */
+#define SENTINEL_MASTER_NAME "mymaster"
+
+/* NODE_NONE unless a live one, and its address, are known. */
+node_id sentinel_master(const struct front *front);
+/* Publishes the change in front->failover to this node's subscribers. */
+void sentinel_announce(struct front *front);
+/* Clients cannot publish to this channel: libraries connect to the address in its messages. */
+bool sentinel_reserves(struct bytes channel);
+/* Whether a listener of the mode `sentinel` has the command. */
+bool sentinel_has_command(const struct command *command);
+/* The section of INFO. */
+void sentinel_print_info(const struct session *session, struct buf *out);
+
+#endif

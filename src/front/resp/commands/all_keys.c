@@ -1,0 +1,268 @@
+/* KEYS and RANDOMKEY: one SCAN after the other. */
+#include "base/check.h"
+#include "base/min_max.h"
+#include "base/os/heap.h"
+#include "base/prng.h"
+#include "db/keys/slot_set.h"
+#include "db/machine/memory/meter.h"
+#include "db/reply.h"
+#include "front/resp/causal.h"
+#include "front/resp/cluster/topology.h"
+#include "front/resp/handlers.h"
+#include "front/resp/session.h"
+#include "front/resp/task.h"
+#include "node/context/facts.h"
+#include "node/control/health/routing_hints.h"
+#include "node/router/gather_memory.h"
+
+/* Looked at by one request; other clients are served between two. */
+#define PAGE_COUNT        1000
+#define ALL_KEYS_SIZE_MAX ((size_t)64 * 1024 * 1024)
+/* RANDOMKEY draws among so many keys that follow a random place. The first of them alone would be
+ * as likely as the gap before it is wide. */
+#define SAMPLE_COUNT 256
+/* ... or among those of so many requests, which each shard needs one of. */
+#define SAMPLE_PAGES_MAX 64
+
+struct key_walk {
+    struct resp_task base;
+    struct router *router; /* Borrowed. */
+    struct node_request request;
+    keyspace_id keyspace;
+    struct token *token;    /* Borrowed: the session's. */
+    struct buf pattern;     /* Owned; RANDOMKEY has none. */
+    struct slot_set *slots; /* Owned; NULL = all. */
+    bool wants_one;
+    bool begins_anew; /* At the end RANDOMKEY goes on from the beginning. */
+    int protocol;
+    int64_t cursor;
+    struct buf found; /* Printed. */
+    size_t count;
+    size_t pages;
+    uint64_t memory_max; /* 0 = any. */
+    bool is_asking;      /* An answer that comes meanwhile is looked at afterwards. */
+    struct buf answer;
+    struct assembly assembly; /* Of `found`. */
+    /* Of RANDOMKEY. `found` is the pick among the first SAMPLE_COUNT keys that it met. */
+    struct prng prng;
+    struct buf lap_pick; /* Printed: the pick among the keys met since the beginning, ... */
+    size_t lap_count;    /* ... which are so many. */
+};
+
+static void free_walk(struct key_walk *walk)
+{
+    assembly_end(walk->router, &walk->assembly);
+    buf_deinit(&walk->pattern);
+    buf_deinit(&walk->found);
+    buf_deinit(&walk->answer);
+    buf_deinit(&walk->lap_pick);
+    heap_free(walk->slots);
+    heap_free(walk);
+}
+
+static void abandon(struct resp_task *base)
+{
+    struct key_walk *walk = LIST_ITEM(base, struct key_walk, base);
+    if (!base->has_yielded) {
+        router_cancel(walk->router, &walk->request);
+    }
+    free_walk(walk);
+}
+
+static void end(struct key_walk *walk, struct bytes printed)
+{
+    resp_task_ended(&walk->base, printed);
+    free_walk(walk);
+}
+
+static void end_with_error(struct key_walk *walk, struct bytes error)
+{
+    struct buf out = {0};
+    resp_print_error(&out, error);
+    end(walk, buf_bytes(&out));
+    buf_deinit(&out);
+}
+
+static void end_with_keys(struct key_walk *walk)
+{
+    struct buf out = {0};
+    if (!walk->wants_one) {
+        resp_print_array(&out, walk->count);
+    } else if (walk->count == 0) {
+        resp_print_nil(&out, walk->protocol);
+    }
+    buf_append(&out, buf_bytes(&walk->found));
+    buf_deinit(&walk->found);
+    end(walk, buf_bytes(&out));
+    buf_deinit(&out);
+}
+
+/* Reservoir sampling: the nth key replaces the pick with probability 1/n. */
+static void offer(struct prng *prng, struct buf *pick, size_t *count, struct bytes key)
+{
+    if (prng_below(prng, ++*count) == 0) {
+        buf_clear(pick);
+        resp_print_bulk(pick, key);
+    }
+}
+
+/* True when RANDOMKEY has its answer. A walk that wraps around few keys meets some twice, so it
+ * goes on to the end and picks from that lap alone. */
+static bool sample_page(struct key_walk *walk, struct reader *keys)
+{
+    struct reply_item item;
+    while (reply_read(keys, &item)) {
+        if (walk->count < SAMPLE_COUNT) {
+            offer(&walk->prng, &walk->found, &walk->count, item.bytes);
+        }
+        if (!walk->begins_anew) {
+            offer(&walk->prng, &walk->lap_pick, &walk->lap_count, item.bytes);
+        }
+    }
+    if (!walk->begins_anew && walk->cursor == 0) {
+        buf_clear(&walk->found);
+        buf_append(&walk->found, buf_bytes(&walk->lap_pick));
+        walk->count = walk->lap_count;
+        return true;
+    }
+    const bool is_enough = (walk->begins_anew ? walk->count : walk->lap_count) >= SAMPLE_COUNT;
+    walk->begins_anew = walk->begins_anew && walk->cursor != 0;
+    return is_enough || (walk->count > 0 && walk->pages >= SAMPLE_PAGES_MAX);
+}
+
+/* False: the walk waits for memory. One that is queued starts over, and holds nothing meanwhile. */
+static bool has_memory(struct key_walk *walk)
+{
+    const enum assembly_verdict verdict =
+        assembly_grow(walk->router, &walk->assembly, METER_REPLY_COPIES * buf_size(&walk->found),
+                      min_u64(walk->memory_max, METER_REPLY_COPIES * ALL_KEYS_SIZE_MAX));
+    if (verdict == ASSEMBLY_QUEUED) {
+        buf_deinit(&walk->found);
+        buf_deinit(&walk->answer);
+        walk->count = 0;
+        walk->cursor = 0;
+    }
+    return verdict == ASSEMBLY_GOES_ON;
+}
+
+static void on_memory(struct assembly *assembly)
+{
+    resp_task_yield(&LIST_ITEM(assembly, struct key_walk, assembly)->base);
+}
+
+/* [cursor, keys], or an error. False: the walk has ended, or waits for memory. */
+static bool take_page(struct key_walk *walk)
+{
+    struct reader r = reader_of(buf_bytes(&walk->answer));
+    struct reply_item item = {0};
+    (void)reply_read(&r, &item);
+    if (item.kind == REPLY_ERROR) {
+        end_with_error(walk, item.bytes);
+        return false;
+    }
+    (void)reply_read(&r, &item);
+    const bool is_sound = bytes_to_int64(item.bytes, &walk->cursor);
+    Q_CHECK(is_sound);
+    (void)reply_read(&r, &item);
+    while (!walk->wants_one && reply_read(&r, &item)) {
+        resp_print_bulk(&walk->found, item.bytes);
+        walk->count++;
+    }
+    if (walk->wants_one ? sample_page(walk, &r) : walk->cursor == 0) {
+        end_with_keys(walk);
+        return false;
+    }
+    walk->pages++;
+    if (walk->memory_max != 0 && METER_REPLY_COPIES * buf_size(&walk->found) > walk->memory_max) {
+        end_with_error(
+            walk, bytes_of_text("TOOBIG the keys that match exceed the memory budget; use SCAN"));
+        return false;
+    }
+    if (buf_size(&walk->found) > ALL_KEYS_SIZE_MAX) {
+        end_with_error(walk, bytes_of_text("TOOBIG the keys that match exceed 64 MiB; use SCAN"));
+        return false;
+    }
+    return walk->wants_one || has_memory(walk);
+}
+
+static void on_page(struct node_request *request, struct bytes reply);
+
+static void ask_once(struct key_walk *walk)
+{
+    const struct bytes pattern = buf_bytes(&walk->pattern);
+    walk->request =
+        (struct node_request){.request = {.op = OP_SCAN,
+                                          .keyspace = walk->keyspace,
+                                          .a = walk->cursor,
+                                          .b = walk->wants_one ? SAMPLE_COUNT : PAGE_COUNT,
+                                          .args = &pattern,
+                                          .arg_count = !walk->wants_one},
+                              .slots = walk->slots,
+                              .token = walk->token,
+                              .done = on_page,
+                              .owner = walk};
+    buf_clear(&walk->answer);
+    walk->is_asking = true;
+    router_submit(walk->router, &walk->request);
+    walk->is_asking = false;
+}
+
+/* A leaderless copy on this node answers at once: then others are served before the next page. */
+static void ask(struct key_walk *walk)
+{
+    ask_once(walk);
+    if (buf_size(&walk->answer) > 0 && take_page(walk)) {
+        resp_task_yield(&walk->base);
+    }
+}
+
+static void run(struct resp_task *base)
+{
+    ask(LIST_ITEM(base, struct key_walk, base));
+}
+
+static void on_page(struct node_request *request, struct bytes reply)
+{
+    struct key_walk *walk = request->owner;
+    request_times_add(&walk->base.slot->node_request.times, &request->times);
+    buf_append(&walk->answer, reply);
+    if (!walk->is_asking && take_page(walk)) {
+        ask(walk);
+    }
+}
+
+static struct key_walk *begin(struct call *call)
+{
+    struct key_walk *walk = heap_alloc(sizeof *walk);
+    walk->base = (struct resp_task){.run = run, .abandon = abandon};
+    walk->assembly.resume = on_memory;
+    walk->router = call->resp->session->front->node->router;
+    walk->memory_max = node_command_memory(call->resp->session->front->node->ctx);
+    walk->keyspace = call->keyspace->id;
+    walk->token = resp_causal_token(call->resp);
+    walk->protocol = call->protocol;
+    const struct slot_set *slots = topology_slots(call->resp);
+    if (slots != NULL) {
+        walk->slots = heap_alloc_raw(sizeof *slots);
+        *walk->slots = *slots;
+    }
+    return walk;
+}
+
+struct resp_task *start_keys(struct call *call)
+{
+    struct key_walk *walk = begin(call);
+    buf_append(&walk->pattern, call->args[1]);
+    return &walk->base;
+}
+
+struct resp_task *start_randomkey(struct call *call)
+{
+    struct key_walk *walk = begin(call);
+    walk->wants_one = true;
+    walk->begins_anew = true;
+    prng_init(&walk->prng, resp_session_random(call->resp));
+    walk->cursor = node_random_cursor(call->resp->session->front->node->ctx, walk->keyspace,
+                                      resp_session_random(call->resp));
+    return &walk->base;
+}

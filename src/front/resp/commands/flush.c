@@ -1,0 +1,209 @@
+/* FLUSHDB outside a transaction, and FLUSHALL: one keyspace after the other.
+ *
+ * Each Raft shard is emptied by one log entry. A leaderless keyspace has no order of writes in
+ * which such an entry could stand, so its keys are scanned and deleted, on all replicas.
+ */
+#include "db/types/key/flush.h"
+
+#include "base/os/heap.h"
+#include "front/resp/causal.h"
+#include "front/resp/handlers.h"
+#include "front/resp/session.h"
+
+#define PAGE_COUNT 128
+
+struct flushing {
+    struct resp_task base;
+    struct node *node;
+    struct token *token; /* Borrowed: the session's. */
+    struct node_request request;
+    struct buf answer;
+    int64_t cursor;  /* In a leaderless keyspace. */
+    bool has_erased; /* Something is gone already. */
+    bool is_asking;  /* An answer that comes meanwhile is looked at afterwards. */
+    size_t done;
+    size_t count;
+    keyspace_id keyspaces[];
+};
+
+static void free_flushing(struct flushing *flushing)
+{
+    buf_deinit(&flushing->answer);
+    heap_free(flushing);
+}
+
+static void abandon(struct resp_task *base)
+{
+    struct flushing *flushing = LIST_ITEM(base, struct flushing, base);
+    router_cancel(flushing->node->router, &flushing->request);
+    free_flushing(flushing);
+}
+
+static void end(struct flushing *flushing, struct bytes error)
+{
+    struct buf out = {0};
+    if (error.size == 0) {
+        resp_print_status(&out, bytes_of_text("OK"));
+    } else if (flushing->has_erased) {
+        resp_print_error_format(&out, "OUTCOMEUNKNOWN",
+                                "- only some keys were removed; repeat the command (%.*s)",
+                                (int)error.size, (const char *)error.data);
+    } else {
+        resp_print_error(&out, error);
+    }
+    resp_task_ended(&flushing->base, buf_bytes(&out));
+    buf_deinit(&out);
+    free_flushing(flushing);
+}
+
+static void on_answer(struct node_request *request, struct bytes reply);
+
+static void submit(struct flushing *flushing, struct request request)
+{
+    request.keyspace = flushing->keyspaces[flushing->done];
+    flushing->request = (struct node_request){
+        .request = request, .token = flushing->token, .done = on_answer, .owner = flushing};
+    flushing->is_asking = true;
+    router_submit(flushing->node->router, &flushing->request);
+    flushing->is_asking = false;
+}
+
+/* Takes the cursor of a page of SCAN, and deletes its keys. False when it has none. */
+static bool delete_page(struct flushing *flushing, struct bytes page)
+{
+    struct reader r = reader_of(page);
+    struct reply_item item = {0};
+    (void)reply_read(&r, &item);
+    if (!reply_read(&r, &item) || !bytes_to_int64(item.bytes, &flushing->cursor)) {
+        flushing->cursor = 0;
+    }
+    if (!reply_read(&r, &item) || item.integer <= 0) {
+        return false;
+    }
+    const size_t count_max = (size_t)item.integer;
+    struct bytes *keys = heap_alloc_raw(count_max * sizeof *keys);
+    size_t count = 0;
+    while (count < count_max && reply_read(&r, &item)) {
+        keys[count++] = item.bytes;
+    }
+    submit(flushing,
+           (struct request){.op = OP_DEL, .level = LEVEL_ALL, .args = keys, .arg_count = count});
+    heap_free(keys);
+    return true;
+}
+
+/* Goes on after `answer`, which is empty at first. False: it has ended. */
+static bool step(struct flushing *flushing, struct bytes answer)
+{
+    if (reply_error_text(answer).size > 0) {
+        end(flushing, reply_error_text(answer));
+        return false;
+    }
+    if (answer.size > 0) {
+        const bool is_page = flushing->request.request.op == OP_SCAN;
+        if (is_page && delete_page(flushing, answer)) {
+            return true;
+        }
+        flushing->has_erased |= !is_page;
+        flushing->done += flushing->cursor == 0;
+    }
+    for (; flushing->done < flushing->count; flushing->done++) {
+        const struct cluster_keyspace *keyspace =
+            node_keyspace(flushing->node->ctx, flushing->keyspaces[flushing->done]);
+        if (keyspace != NULL && keyspace->engine == CLUSTER_ENGINE_RAFT) {
+            submit(flushing, (struct request){.op = flush_op()});
+            return true;
+        }
+        if (keyspace != NULL) {
+            submit(flushing,
+                   (struct request){
+                       .op = OP_SCAN, .level = LEVEL_ALL, .a = flushing->cursor, .b = PAGE_COUNT});
+            return true;
+        }
+        flushing->cursor = 0; /* It was dropped. */
+    }
+    end(flushing, (struct bytes){0});
+    return false;
+}
+
+/* Goes on as long as answers come at once. */
+static void go_on(struct flushing *flushing)
+{
+    bool is_answered = true;
+    while (is_answered) {
+        struct buf answer = buf_take_spare(&flushing->answer);
+        is_answered = step(flushing, buf_bytes(&answer)) && buf_size(&flushing->answer) > 0;
+        buf_deinit(&answer);
+    }
+}
+
+static void on_answer(struct node_request *request, struct bytes reply)
+{
+    struct flushing *flushing = request->owner;
+    buf_append(&flushing->answer, reply);
+    if (!flushing->is_asking) {
+        go_on(flushing);
+    }
+}
+
+static void run(struct resp_task *base)
+{
+    go_on(LIST_ITEM(base, struct flushing, base));
+}
+
+/* FLUSHALL is about those that SELECT can reach. Also provisional ones: this node's map may be
+ * older than their first write. */
+static bool is_wanted(const struct call *call,
+                      const struct cluster_keyspace *keyspace,
+                      bool is_rest)
+{
+    if (keyspace->id == call->keyspace->id) {
+        return !is_rest;
+    }
+    return call->command->id == CMD_FLUSHALL && keyspace->number != CLUSTER_NUMBER_NONE;
+}
+
+/* `is_rest`: the selected keyspace has been emptied already. */
+static struct resp_task *start(struct call *call, bool is_rest)
+{
+    if (!call_has_no_options(call)) {
+        return NULL;
+    }
+    if (!flush_takes_arguments(call->args + 1, call->arg_count - 1)) {
+        (void)call_syntax_error(call);
+        return NULL;
+    }
+    struct node *node = call->resp->session->front->node;
+    const size_t count = node_keyspace_count(node->ctx);
+    struct flushing *flushing = heap_alloc(sizeof *flushing + count * sizeof(keyspace_id));
+    for (size_t i = 0; i < count; i++) {
+        const struct cluster_keyspace *keyspace = node_keyspace_at(node->ctx, i);
+        if (!is_wanted(call, keyspace, is_rest)) {
+            continue;
+        }
+        if (keyspace->next_count > 0) {
+            resp_print_error_format(call->out, is_rest ? "ERR" : "TRYAGAIN",
+                                    "keyspace '%s' is being resharded; %s", keyspace->name.text,
+                                    is_rest ? "only the selected database was emptied"
+                                            : "nothing was done");
+            free_flushing(flushing);
+            return NULL;
+        }
+        flushing->keyspaces[flushing->count++] = keyspace->id;
+    }
+    flushing->base = (struct resp_task){.run = run, .abandon = abandon, .runs_alone = true};
+    flushing->node = node;
+    flushing->has_erased = is_rest;
+    flushing->token = resp_causal_token(call->resp);
+    return &flushing->base;
+}
+
+struct resp_task *start_flush(struct call *call)
+{
+    return start(call, false);
+}
+
+struct resp_task *start_flush_others(struct call *call)
+{
+    return start(call, true);
+}

@@ -1,0 +1,245 @@
+#include "front/resp/commands/select.h"
+
+#include "base/err.h"
+#include "base/inline.h"
+#include "base/os/heap.h"
+#include "front/dead_nodes.h"
+#include "front/resp/commands/swap_gate.h"
+#include "front/resp/commands/transfer.h"
+#include "front/resp/handlers.h"
+#include "node/control/health/local_status.h"
+#include "node/router/map_change.h"
+
+#include <stdio.h>
+
+struct database_change {
+    struct map_change change;
+    struct session *session;
+    uint64_t until_ms;
+    bool is_under_way;
+    bool avoids_dead_nodes; /* The last change did. */
+};
+
+static const struct cluster_keyspace *keyspace_numbered(const struct node_context *ctx,
+                                                        int64_t number)
+{
+    return number >= 0 && number <= CLUSTER_NUMBER_MAX
+               ? node_keyspace_by_number(ctx, (uint16_t)number)
+               : NULL;
+}
+
+static void choose(struct resp_session *resp, const struct cluster_keyspace *keyspace)
+{
+    resp->keyspace = keyspace->id;
+    resp->keyspace_number = keyspace->number;
+    resp->is_provisional = keyspace->is_provisional;
+}
+
+void answer_select(struct call *call)
+{
+    const struct node_context *ctx = call->resp->session->front->node->ctx;
+    int64_t number = 0;
+    const struct cluster_keyspace *keyspace = bytes_to_int64(call->args[1], &number)
+                                                  ? keyspace_numbered(ctx, number)
+                                                  : node_keyspace_by_name(ctx, call->args[1]);
+    if (keyspace == NULL && !call_integer(call, call->args[1], &number)) {
+        return; /* An unknown name gets the error of Redis. */
+    }
+    if (keyspace == NULL) {
+        resp_print_error_format(call->out, "ERR",
+                                "DB index is out of range: no keyspace has the number %lld; "
+                                "`quorate keyspace list` shows them",
+                                (long long)number);
+        return;
+    }
+    choose(call->resp, keyspace);
+    resp_print_status(call->out, bytes_of_text("OK"));
+}
+
+/* "db3", or with a suffix if a keyspace with another number has that name. */
+static void name_database(const struct cluster_map *map, struct cluster_keyspace *keyspace)
+{
+    char *name = keyspace->name.text;
+    (void)snprintf(name, CLUSTER_NAME_SIZE_MAX, "db%u", keyspace->number);
+    if (cluster_map_keyspace_by_name(map, bytes_of_text(name)) != NULL) {
+        (void)snprintf(name, CLUSTER_NAME_SIZE_MAX, "db%u.%u", keyspace->number,
+                       map->next_keyspace);
+    }
+}
+
+/* One shard, and otherwise like keyspace 0. */
+static void fill_create(const struct node *node, uint16_t number, struct cluster_command *command)
+{
+    const struct cluster_map *map = node_map(node->ctx);
+    const struct cluster_keyspace *first = cluster_map_keyspace_by_number(map, 0);
+    *command = (struct cluster_command){.kind = CLUSTER_COMMAND_CREATE,
+                                        .made_for = map->version,
+                                        .keyspace = {.number = number,
+                                                     .engine = CLUSTER_ENGINE_RAFT,
+                                                     .placement = CLUSTER_PLACEMENT_SLOTS,
+                                                     .level = first->level,
+                                                     .floor = first->floor,
+                                                     .is_provisional = true,
+                                                     .replication = first->replication,
+                                                     .shard_count = 1,
+                                                     .value_size_max = first->value_size_max}};
+    name_database(map, &command->keyspace);
+    dead_nodes_name(node->control, map, command);
+    size_t processes = 0;
+    for (size_t i = 0; i < map->node_count; i++) {
+        processes += node_is_alive(node->control, map->nodes[i].id) &&
+                     map->nodes[i].state == CLUSTER_NODE_NORMAL && map->nodes[i].first_cell == 0;
+    }
+    /* With too few nodes alive, a replica on a dead node is better than a refusal. The retry
+     * in ask() does not cover CLUSTER_RF_ALL, which would be accepted with fewer replicas. */
+    if (processes < cluster_map_replication(map, first)) {
+        command->dead_count = 0;
+    }
+}
+
+/* The change of the map that the command must wait for. False: there is none. */
+static bool find_change(struct call *call, struct cluster_command *out_command)
+{
+    struct resp_session *resp = call->resp;
+    const struct node *node = resp->session->front->node;
+    int64_t number = 0;
+    if (call->command->id == CMD_SELECT) {
+        const struct cluster_map *map = node_map(node->ctx);
+        const bool is_missing = call->arg_count == 2 && bytes_to_int64(call->args[1], &number) &&
+                                number > 0 && number < DATABASE_COUNT && map != NULL &&
+                                map->cluster_version >= CLUSTER_VERSION_2 &&
+                                keyspace_numbered(node->ctx, number) == NULL;
+        if (is_missing) {
+            fill_create(node, (uint16_t)number, out_command);
+        }
+        return is_missing;
+    }
+    /* It may have been claimed meanwhile, or replaced by `quorate keyspace create`. */
+    const struct cluster_keyspace *keyspace = node_keyspace(node->ctx, resp->keyspace);
+    keyspace = keyspace != NULL ? keyspace : keyspace_numbered(node->ctx, resp->keyspace_number);
+    if (keyspace == NULL) {
+        fill_create(node, resp->keyspace_number, out_command);
+        return true;
+    }
+    choose(resp, keyspace);
+    *out_command =
+        (struct cluster_command){.kind = CLUSTER_COMMAND_USE, .keyspace = {.id = keyspace->id}};
+    return keyspace->is_provisional && (call->command->flags & COMMAND_WRITE) != 0;
+}
+
+/* Likewise, for the database that MOVE, COPY or SWAPDB writes to. */
+static bool find_target_change(const struct node *node,
+                               int64_t number,
+                               struct cluster_command *out_command)
+{
+    const struct cluster_keyspace *keyspace = keyspace_numbered(node->ctx, number);
+    if (keyspace != NULL) {
+        *out_command =
+            (struct cluster_command){.kind = CLUSTER_COMMAND_USE, .keyspace = {.id = keyspace->id}};
+        return keyspace->is_provisional;
+    }
+    const bool may_create = number > 0 && number < DATABASE_COUNT && node_map(node->ctx) != NULL &&
+                            node_map(node->ctx)->cluster_version >= CLUSTER_VERSION_3;
+    if (may_create) {
+        fill_create(node, (uint16_t)number, out_command);
+    }
+    return may_create;
+}
+
+static void changed(struct map_change *change)
+{
+    struct database_change *database = change->owner;
+    database->is_under_way = false;
+    session_wake(database->session);
+}
+
+/* A change that is done is repeated, without effect, until this node's map shows it. */
+static enum access_verdict ask(struct resp_session *resp, struct cluster_command *command)
+{
+    const struct front *front = resp->session->front;
+    const uint64_t now_ms = front->env->monotonic_ms(front->env->context);
+    if (resp->database == NULL) {
+        resp->database = heap_alloc(sizeof *resp->database);
+        resp->database->session = resp->session;
+        resp->database->until_ms = now_ms + MAP_CHANGE_MS_MAX;
+    }
+    struct database_change *database = resp->database;
+    const int result = database->change.result;
+    /* A claim is refused if the keyspace was replaced, which the next map will show. */
+    const bool is_refused = result == Q_EINVAL && command->kind == CLUSTER_COMMAND_CREATE;
+    if (is_refused && database->avoids_dead_nodes && now_ms < database->until_ms) {
+        command->dead_count = 0; /* A drain may have left too few live nodes since fill_create. */
+    } else if (is_refused || result == Q_EUNAVAILABLE || now_ms >= database->until_ms) {
+        buf_clear(&resp->scratch);
+        resp->transaction.is_aborted |= resp->transaction.is_open;
+        resp_print_error_format(&resp->scratch, is_refused ? "ERR" : "CLUSTERDOWN",
+                                "this database cannot be set up, nothing was written: %s",
+                                database->change.text[0] != '\0' ? database->change.text
+                                                                 : "the cluster map is behind");
+        return ACCESS_REFUSED;
+    }
+    database->is_under_way = true;
+    database->avoids_dead_nodes = command->dead_count > 0;
+    database->change = (struct map_change){.done = changed, .owner = database};
+    router_change_map(front->node->router, &database->change, command,
+                      (uint32_t)(database->until_ms - now_ms));
+    return ACCESS_HELD;
+}
+
+/* The databases that a command needs set up. */
+struct needs {
+    bool selected;
+    size_t named_count; /* By MOVE, COPY or SWAPDB. */
+    int64_t named[2];
+};
+
+static struct needs needs_of(const struct call *call)
+{
+    const bool selected = call->command->id == CMD_SELECT || call->resp->is_provisional;
+    int64_t first;
+    int64_t second;
+    if (call->command->id == CMD_SWAPDB && call->arg_count == 3 &&
+        bytes_to_int64(call->args[1], &first) && bytes_to_int64(call->args[2], &second)) {
+        return (struct needs){selected, call->resp->transaction.is_open ? 0 : 2, {first, second}};
+    }
+    if (transfer_names_database(call, &first) && !call->resp->transaction.is_open) {
+        return (struct needs){selected, 1, {first}};
+    }
+    return (struct needs){.selected = selected};
+}
+
+Q_NOINLINE static enum access_verdict set_up(struct call *call, struct needs needs)
+{
+    struct resp_session *resp = call->resp;
+    if (resp->database != NULL && resp->database->is_under_way) {
+        return ACCESS_HELD;
+    }
+    struct cluster_command command;
+    bool has_change = needs.selected && find_change(call, &command);
+    for (size_t i = 0; i < needs.named_count && !has_change; i++) {
+        has_change = find_target_change(resp->session->front->node, needs.named[i], &command);
+    }
+    const enum access_verdict verdict = has_change ? ask(resp, &command) : ACCESS_GRANTED;
+    if (verdict != ACCESS_HELD) {
+        resp_select_free(resp);
+    }
+    return verdict;
+}
+
+enum access_verdict resp_select_prepare(struct call *call)
+{
+    if (swap_gate_holds(call)) {
+        return ACCESS_HELD;
+    }
+    const struct needs needs = needs_of(call);
+    return needs.selected || needs.named_count > 0 ? set_up(call, needs) : ACCESS_GRANTED;
+}
+
+void resp_select_free(struct resp_session *resp)
+{
+    if (resp->database != NULL) {
+        router_change_map_cancel(resp->session->front->node->router, &resp->database->change);
+        heap_free(resp->database);
+        resp->database = NULL;
+    }
+}

@@ -1,0 +1,35 @@
+/* Each node's part in SWAPDB (swap.c): holds the commands and HTTP requests on the two
+ * keyspaces while the cluster map changes, and then moves each RESP connection to the keyspace that
+ * has its number.
+ *
+ *   message                                    answer
+ *   'W', 1, client u64, two keyspace ids u32   SWAP_READY once no command is in flight
+ *   'W', 2, client u64, map version u64        SWAP_READY once this node has that map
+ */
+#ifndef Q_FRONT_RESP_COMMANDS_SWAP_GATE_H
+#define Q_FRONT_RESP_COMMANDS_SWAP_GATE_H
+
+#include "front/commands.h"
+
+#define SWAP_TAG 'W'
+/* Longer than the coordinator takes to drain the nodes and to change the map. */
+#define SWAP_CLOSED_MS_MAX 10000
+enum swap_message { SWAP_CLOSE = 1, SWAP_OPEN };
+enum swap_answer { SWAP_READY = 1, SWAP_NOT_YET, SWAP_OCCUPIED };
+
+struct front;
+
+void swap_gate_receive(struct front *front, struct bytes message, struct buf *answer);
+/* Moves the connections if the node's map shows a swap. A map can arrive between turns, so call it
+ * before a connection chooses its keyspace. */
+void swap_gate_follow_map(struct front *front);
+/* Whether requests on that keyspace must wait. KEYSPACE_NONE = the one of number 0. */
+bool swap_gate_is_closed(const struct front *front, keyspace_id id);
+/* True: the command must wait, and its session is woken. */
+bool swap_gate_holds(const struct call *call);
+/* Lets held commands try again. */
+void swap_gate_wake(struct front *front);
+/* Follows the cluster map, and opens a gate whose coordinator is lost. */
+void swap_gate_turn(struct front *front, uint64_t now_ms);
+
+#endif

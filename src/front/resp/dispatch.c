@@ -1,0 +1,687 @@
+#include "front/resp/dispatch.h"
+
+#include "base/check.h"
+#include "base/inline.h"
+#include "base/mark.h"
+#include "base/os/heap.h"
+#include "db/reply.h"
+#include "db/transaction.h"
+#include "front/acl/resp_access.h"
+#include "front/pubsub/inbox.h"
+#include "front/request_level.h"
+#include "front/resp/causal.h"
+#include "front/resp/cluster/isolation.h"
+#include "front/resp/cluster/sentinel.h"
+#include "front/resp/cluster/topology.h"
+#include "front/resp/commands/pause.h"
+#include "front/resp/commands/publish.h"
+#include "front/resp/commands/select.h"
+#include "front/resp/deferred.h"
+#include "front/resp/handlers.h"
+#include "front/resp/observe.h"
+#include "front/resp/options.h"
+#include "front/resp/reply_queue.h"
+#include "front/resp/scripts/scripts.h"
+#include "front/stats/metrics.h"
+#include "front/subcommand.h"
+#include "front/tracking/tracking.h"
+#include "node/leaderless/rounds/retry.h"
+
+/* --- Replies --- */
+
+static void call_up(struct fair_place *place)
+{
+    session_wake(LIST_ITEM(place, struct resp_session, place)->session);
+}
+
+static void end_large_write(struct slot *slot)
+{
+    struct fair_share *share = &slot->resp->session->front->share;
+    if (slot->write_size > 0) {
+        fair_share_end_write(share, slot->write_size);
+        slot->write_size = 0;
+        fair_share_call(share, call_up);
+    }
+}
+
+/* A large reply counts at once, and is forgotten over some tens of small ones. */
+static void expect_replies_like(struct resp_session *resp, enum run run, size_t size)
+{
+    struct expectation *replies = &resp->replies[run];
+    const size_t faded = replies->is_known ? replies->size - replies->size / 8 : 0;
+    replies->size = size > faded ? size : faded;
+    replies->is_known = true;
+}
+
+static void print_reply(const struct slot *slot, struct buf *out, struct bytes reply)
+{
+    if (slot->node_request.request.op == OP_EXEC && reply.size > 0 &&
+        reply.data[0] == REPLY_ARRAY) {
+        resp_print_exec(out, slot->protocol, slot->adapters, deferred_replies(slot),
+                        slot->adapter_count, reply);
+    } else {
+        resp_print_reply(out, slot->protocol, slot->adapt, reply);
+    }
+}
+
+static bool is_error(struct bytes reply)
+{
+    return reply.size > 0 && reply.data[0] == REPLY_ERROR;
+}
+
+bool front_call_waiting(struct front *front)
+{
+    if (front->sessions.next != NULL) {
+        fair_share_call(&front->share, call_up);
+    }
+    return front->sessions.next != NULL && !list_is_empty(&front->share.memory_ones);
+}
+
+/* A large reply that nobody expected, and no memory to keep it until it is read. What is asked next
+ * waits for memory: now it is known to be large. */
+static bool is_too_much(const struct resp_session *resp, enum op op, struct bytes reply)
+{
+    const struct budget *memory = resp->session->front->share.memory;
+    return reply.size >= FAIR_BULK_MIN && memory != NULL && !resp->place.is_reader &&
+           !op_writes(op) && budget_is_too_small(memory, reply.size);
+}
+
+/* A blocking command takes no share of what may be in flight, and counts as taking no time. */
+static void begin_request(struct slot *slot, const struct call *call, struct resp_batch *batch)
+{
+    struct resp_session *resp = slot->resp;
+    struct front *front = resp->session->front;
+    if (call_may_wait(call)) {
+        resp_blocking_begin(slot);
+        return;
+    }
+    slot->bulk = fair_share_begin(&front->share, resp->replies[resp->run].size);
+    slot->node_request.shares_clock = batch->last != NULL;
+    if (batch->last == NULL) {
+        batch->began_us = metrics_begin(front->metrics);
+    }
+    slot->began_us = batch->began_us;
+}
+
+static void end_request(struct slot *slot)
+{
+    if (slot == slot->resp->blocking.slot) {
+        slot->began_us = metrics_begin(slot->resp->session->front->metrics);
+        resp_blocking_end(slot->resp);
+    } else {
+        fair_share_end(&slot->resp->session->front->share, slot->bulk);
+    }
+}
+
+/* The node's reply to a slot's request. May come from within router_submit. */
+Q_FLATTEN static void on_reply(struct node_request *request, struct bytes reply)
+{
+    struct slot *slot = request->owner;
+    struct resp_session *resp = slot->resp;
+    Q_CHECK(!slot->is_done && resp->in_flight > 0);
+    if (resp_publish_committed(slot, reply) || deferred_begin(slot, reply)) {
+        return;
+    }
+    resp->in_flight--;
+    slot->is_silent |= resp_blocking_is_abandoned(slot, reply);
+    end_request(slot);
+    fair_share_call(&resp->session->front->share, call_up);
+    resp_count_answered(slot, reply);
+    if (op_writes(request->request.op) && !is_error(reply)) {
+        written_note(&resp->written, resp->session->front->node->ctx, request, slot->level);
+    }
+    resp->session->listener->forwarded += request->forwarded_to != NODE_NONE ? 1 : 0;
+    const bool is_refused = !slot->is_silent && is_too_much(resp, request->request.op, reply);
+    resp->place.has_large |= reply.size >= FAIR_BULK_MIN && !is_refused;
+    expect_replies_like(resp, slot->run, reply.size);
+    if (request->request.op == OP_VERSIONS) {
+        transaction_watched_reply(&resp->transaction, slot->asked, reply);
+    }
+    if (!slot->is_silent) {
+        struct buf *out = slot_reply(slot);
+        if (is_refused) {
+            pipeline_note_outcome(&resp->session->pipeline, REPLY_OUTCOME_REFUSED);
+            resp_print_error_format(out, "BUSY",
+                                    "replies that clients have not read fill client-memory-max; "
+                                    "nothing was done, ask again");
+        } else if (slot->wants_meta && !is_error(reply)) {
+            resp_print_array(out, 5);
+            print_reply(slot, out, reply);
+            resp_causal_print_meta(slot, out);
+        } else {
+            print_reply(slot, out, reply);
+        }
+    }
+    if (slot->adapters != NULL) {
+        heap_free(slot->adapters);
+        slot->adapters = NULL;
+        slot_drop_slow_notes(slot);
+    }
+    deferred_end(slot);
+    if (slot->tracked != NULL) {
+        tracking_answered(slot, is_refused || is_error(reply));
+    }
+    end_large_write(slot);
+    slot_finish(slot);
+    session_wake(resp->session);
+}
+
+void dispatch_cancel_all(struct resp_session *resp)
+{
+    struct fair_share *share = &resp->session->front->share;
+    for (size_t i = 0; i < resp->slot_count; i++) {
+        struct slot *slot = slot_at(resp, i);
+        fair_share_end_write(share, slot->write_size);
+        if (!slot->is_done && slot->task != NULL) {
+            slot->task->abandon(slot->task);
+        } else if (!slot->is_done) {
+            Q_MARK(FRONT_CANCELLED);
+            end_request(slot);
+            router_cancel(resp->session->front->node->router, &slot->node_request);
+        }
+    }
+    fair_share_leave(share, &resp->place, call_up);
+    fair_share_call(share, call_up);
+}
+
+/* --- Answers of the front itself --- */
+
+/* By CLIENT REPLY, for the command that is being served. */
+static bool is_silent(const struct resp_session *resp)
+{
+    return resp->replies_off || resp->skip_this;
+}
+
+static void halt_on_error(struct resp_session *resp, struct bytes printed)
+{
+    if (printed.size > 0 && printed.data[0] == '-') {
+        const struct bytes error = bytes_of(printed.data + 1, printed.size - 1);
+        pipeline_note_outcome(&resp->session->pipeline, reply_outcome_of_error(error));
+    }
+}
+
+/* Makes `printed` the reply of the command being served. `command` may be NULL. */
+Q_NOINLINE static void dispatch_answer(struct resp_session *resp,
+                                       const struct command *command,
+                                       struct bytes printed)
+{
+    resp_count_printed(resp, command, 0, printed);
+    halt_on_error(resp, printed);
+    const struct immediate_reply reply = reply_queue_begin(resp);
+    buf_append(reply.out, printed);
+    reply_queue_end(resp, reply, is_silent(resp));
+}
+
+void dispatch_refuse_input(struct resp_session *resp, struct bytes printed)
+{
+    if (!resp->is_closing) {
+        resp->served++;
+        dispatch_answer(resp, NULL, printed);
+        reply_queue_close(resp);
+    }
+}
+
+/* --- Commands --- */
+
+/* In RESP2 a client could not tell a reply from a message. */
+static bool is_only_listening(const struct call *call)
+{
+    return call->command != NULL && call->protocol == RESP2 &&
+           (call->command->flags & COMMAND_SUBSCRIBED) == 0 && subscriptions_are_there(call->resp);
+}
+
+Q_NOINLINE static void serve_here(struct call *call)
+{
+    const struct immediate_reply reply = reply_queue_begin(call->resp);
+    call->out = reply.out;
+    uint64_t began_us = 0;
+    if (call->command == NULL) {
+        call_print_unknown(call);
+    } else if (is_only_listening(call)) {
+        resp_print_error_format(
+            call->out, "ERR",
+            "Can't execute '%s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / "
+            "QUIT / RESET are allowed in this context",
+            call->command->name);
+    } else if (!call_arity_fits(call)) {
+        call->resp->transaction.is_aborted |= call->resp->transaction.is_open;
+    } else {
+        began_us = metrics_begin(call->resp->session->front->metrics);
+        call_answer(call);
+    }
+    const struct bytes all = buf_bytes(call->out);
+    resp_count_printed(call->resp, call->command, began_us,
+                       bytes_of(all.data + reply.start, all.size - reply.start));
+    reply_queue_end(call->resp, reply, is_silent(call->resp) && !call->is_push);
+}
+
+/* A command between MULTI and EXEC. */
+Q_NOINLINE static void serve_queued(struct call *call)
+{
+    struct resp_session *resp = call->resp;
+    buf_clear(&resp->scratch);
+    call->out = &resp->scratch;
+    bool is_queued = false;
+    if (call->command == NULL) {
+        call_print_unknown(call);
+    } else if (call->command->id == CMD_Q_WITH) {
+        answer_q_with(call);
+    } else {
+        is_queued = transaction_queue(&resp->transaction, call);
+    }
+    if (is_queued) {
+        resp_print_status(call->out, bytes_of_text("QUEUED"));
+    } else {
+        Q_MARK(FRONT_NOT_QUEUED);
+        resp->transaction.is_aborted = true;
+    }
+    dispatch_answer(resp, call->command, buf_bytes(&resp->scratch));
+}
+
+static enum run run_of(const struct command *command)
+{
+    if (op_writes(command->op)) {
+        return RUN_WRITES;
+    }
+    return command->op == OP_VERSIONS ? RUN_WATCHES : RUN_READS;
+}
+
+/* Storing an element takes about as long as storing so many bytes of one value. */
+#define WRITE_WORD_WEIGHT 256
+
+/* What it counts for among large writes. One that may block would keep the others waiting. */
+static size_t write_size_of(const struct call *call, enum run run)
+{
+    const bool counts = run == RUN_WRITES && (call->command->flags & COMMAND_BLOCKING) == 0;
+    const size_t words =
+        call->command->id == CMD_EXEC ? call->resp->transaction.queued_count : call->arg_count;
+    return counts ? call->resp->command_size + words * WRITE_WORD_WEIGHT : 0;
+}
+
+static bool has_its_turn(const struct call *call, enum run run)
+{
+    struct resp_session *resp = call->resp;
+    struct fair_share *share = &resp->session->front->share;
+    return fair_share_admits_write(share, &resp->place, write_size_of(call, run)) &&
+           fair_share_admits(share, &resp->place, &resp->replies[run]);
+}
+
+/* Whether it has to wait for what is in flight, because the node would not keep their order. */
+static bool is_of_other_run(const struct call *call, enum run run, bool by_task)
+{
+    const struct resp_session *resp = call->resp;
+    if (run == resp->run && !resp->is_mixed) {
+        return by_task && run == RUN_WRITES; /* MOVE and COPY begin with a read of their own. */
+    }
+    const struct node_context *ctx = resp->session->front->node->ctx;
+    return by_task || resp->lane_keyspace == KEYSPACE_NONE ||
+           resp->lane_keyspace !=
+               pipeline_single_lane(call->command->op, node_keyspace(ctx, resp->keyspace));
+}
+
+static void note_in_flight(const struct call *call, enum run run)
+{
+    struct resp_session *resp = call->resp;
+    const keyspace_id keyspace = pipeline_single_lane(call->command->op, call->keyspace);
+    const bool is_first = resp->in_flight == 0;
+    resp->lane_keyspace = is_first || resp->lane_keyspace == keyspace ? keyspace : KEYSPACE_NONE;
+    resp->is_mixed = !is_first && (resp->is_mixed || run != resp->run);
+    resp->run = run;
+}
+
+/* Leaves a write with STAMP to the node's retries. Two levels fit into REPLICAS_ASK_MS. */
+Q_NOINLINE static void add_retry(struct slot *slot, const struct write_copy *copy)
+{
+    static const struct retry_policy POLICY = {.weakest = LEVEL_ONE, .level_ms = 800};
+    write_copy_encode(copy, &slot->node_request.request);
+    slot->node_request.retry = &POLICY;
+    slot->level = CLUSTER_LEVEL_ONE; /* WAIT must not count on more. */
+}
+
+static void submit(struct call *call, enum run run, struct resp_batch *batch)
+{
+    struct resp_session *resp = call->resp;
+    struct slot *slot = slot_open(resp);
+    slot->command = call->command;
+    slot->adapt = call->adapt;
+    slot->asked = resp->transaction.last_asked;
+    if (call->request.op == OP_EXEC) {
+        slot->adapters = transaction_adapters(&resp->transaction);
+        slot->adapter_count = resp->transaction.queued_count;
+        slot_take_slow_notes(slot, &resp->transaction.slow_notes);
+        resp->deferred =
+            deferred_new(slot, buf_bytes(&resp->transaction.deferred), slot->adapter_count);
+    }
+    slot->is_silent = is_silent(resp);
+    slot->wants_meta = call->wants_meta;
+    slow_command_note(&slot->what, call);
+    node_request_init(&slot->node_request, &call->request);
+    slot->node_request.done = on_reply;
+    slot->node_request.owner = slot;
+    slot->node_request.pipeline = &resp->session->pipeline;
+    slot->node_request.token = resp_causal_token(resp);
+    slot->level = request_level_named(call->keyspace, call->request.level);
+    slot->run = run;
+    if (call->has_stamp) {
+        add_retry(slot, &call->copy);
+    }
+    if (op_has(call->request.op, COMMAND_MAY_HAVE_SCRIPT)) {
+        resp_publish_number(slot);
+    }
+    if (resp->session->listener->mode == LISTENER_REDIS_CLUSTER) {
+        topology_limit_request(resp, &slot->node_request);
+    }
+    if (resp->tracker != NULL) {
+        tracking_submit(slot, call);
+    }
+    if (call->command != batch->last || resp->in_flight == 0) {
+        note_in_flight(call, run);
+    }
+    const size_t in_flight = ++resp->in_flight;
+    slot->write_size =
+        fair_share_begin_write(&resp->session->front->share, write_size_of(call, run));
+    resp->session->listener->requests++;
+    begin_request(slot, call, batch);
+    router_submit(resp->session->front->node->router, &slot->node_request);
+    /* A request that was answered at once has taken time, or was refused before the node read its
+     * clock. */
+    batch->last = resp->in_flight == in_flight ? call->command : NULL;
+    if (call->request.op == OP_EXEC) {
+        transaction_reset(&resp->transaction, resp->session->front);
+    }
+}
+
+static void serve_by_node(struct call *call, enum run run, struct resp_batch *batch)
+{
+    struct resp_session *resp = call->resp;
+    buf_clear(&resp->scratch);
+    call->out = &resp->scratch;
+    if (!resp_session_prepare_in(call, &batch->scope) ||
+        (resp->script != NULL && !resp_scripts_prepare(call)) ||
+        (failover_is_isolated(resp->session->front) && isolation_refuses(call))) {
+        dispatch_answer(resp, call->command, buf_bytes(&resp->scratch));
+        return;
+    }
+    submit(call, run, batch);
+    batch->may_repeat = run == RUN_READS && batch->last != NULL && resp->tracker == NULL &&
+                        call_fits_any_key(call, &batch->scope);
+}
+
+void resp_task_ended(struct resp_task *task, struct bytes printed)
+{
+    struct slot *slot = task->slot;
+    struct resp_session *resp = slot->resp;
+    if (deferred_task_ended(task, printed)) {
+        return;
+    }
+    Q_CHECK(!slot->is_done && slot->task == task && resp->in_flight > 0);
+    resp->in_flight--;
+    slot->task = NULL;
+    resp_count_printed(resp, slot->command, slot->began_us, printed);
+    slow_task_answered(slot);
+    isolation_note_reply(resp, printed);
+    if ((slot->command->flags & COMMAND_WRITE) != 0) {
+        halt_on_error(resp, printed);
+    }
+    if (!slot->is_silent) {
+        buf_append(slot_reply(slot), printed);
+    }
+    slot_finish(slot);
+    session_wake(resp->session);
+}
+
+/* Tasks bypass the router's lanes, which enforce a halt. False after printing the error. */
+static bool passes_halt(struct call *call)
+{
+    const struct pipeline *pipeline = &call->resp->session->pipeline;
+    if (!pipeline->is_halted || call->resp->transaction.is_open ||
+        ((call_row(call)->flags & COMMAND_WRITE) == 0 &&
+         !key_spec_has_keys(&call_row(call)->keys))) {
+        return true;
+    }
+    resp_print_error_format(call->out, pipeline_halt_prefix(pipeline), PIPELINE_HALTED_TEXT);
+    return false;
+}
+
+Q_NOINLINE static void serve_by_task(struct call *call)
+{
+    struct resp_session *resp = call->resp;
+    buf_clear(&resp->scratch);
+    call->out = &resp->scratch;
+    struct resp_task *task = NULL;
+    const bool is_keyless = call->command->id == CMD_INFO || call->command->id == CMD_CLIENT ||
+                            strcmp(call->command->group, "pubsub") == 0;
+    if (call_arity_fits(call) && passes_halt(call) && (is_keyless || call_find_keyspace(call))) {
+        task = call_start(call)(call);
+    }
+    if (task == NULL) {
+        dispatch_answer(resp, call->command, buf_bytes(&resp->scratch));
+        return;
+    }
+    struct slot *slot = slot_open(resp);
+    slot->is_silent = is_silent(resp);
+    slot->task = task;
+    task->slot = slot;
+    slot->command = call->command;
+    slot->node_request.request.keyspace = call->request.keyspace; /* For the gate of SWAPDB. */
+    slot->began_us = metrics_begin(resp->session->front->metrics);
+    slow_task_note(slot, call);
+    resp->run = task->runs_alone ? RUN_ALONE : RUN_READS;
+    resp->lane_keyspace = KEYSPACE_NONE;
+    resp->is_mixed = false;
+    if (task->weight > 0) {
+        expect_replies_like(resp, resp->run, task->weight);
+    }
+    resp->in_flight++;
+    task->run(task);
+}
+
+static bool is_late(const struct call *call)
+{
+    if (call->command == NULL) {
+        return false;
+    }
+    const struct resp_session *resp = call->resp;
+    const struct command *row = call_row(call);
+    /* A push in HELLO's new protocol must not arrive before the replies in the old one, whether
+     * pushes are turned on before or after it. RESET must not lift STRICT for earlier commands. */
+    return (row->flags & COMMAND_LATE) != 0 ||
+           (row->id == CMD_HELLO && (subscriptions_are_there(resp) || resp->tracker != NULL)) ||
+           (row->id == CMD_CLIENT_TRACKING && resp->tracker == NULL) ||
+           (row->id == CMD_RESET && resp->session->pipeline.on_error != ON_ERROR_CONTINUE);
+}
+
+/* Call it before access is checked: an entry of ACL LOG describes the client. */
+static void note_command(const struct call *call)
+{
+    if (call->command != NULL) {
+        const struct command *sub = call_subcommand(call);
+        call->resp->last_command = sub != NULL ? sub : call->command;
+        call->resp->last_parent = sub != NULL ? call->command : call->parent;
+    }
+}
+
+/* Whether the command may be served now; a refusal is printed to resp->scratch. */
+static enum access_verdict admit(struct call *call)
+{
+    const struct session *session = call->resp->session;
+    const enum access_verdict access =
+        session->front->checks_access ? resp_access_judge(call) : ACCESS_GRANTED;
+    if (access != ACCESS_GRANTED || call->command == NULL) {
+        return access;
+    }
+    if (session->listener->mode == LISTENER_STANDALONE &&
+        strcmp(call->command->group, "cluster") == 0) {
+        buf_clear(&call->resp->scratch);
+        resp_print_error_format(&call->resp->scratch, "ERR",
+                                "This instance has cluster support disabled");
+        return ACCESS_REFUSED;
+    }
+    return resp_select_prepare(call);
+}
+
+/* How a command is served. */
+enum way {
+    WAY_NODE,
+    WAY_TASK,
+    WAY_QUEUE, /* It joins the open transaction. */
+    WAY_HERE,
+    WAY_ERROR /* It is unknown, or not possible for a subscriber. */
+};
+
+static enum way way_of(const struct call *call)
+{
+    const bool is_in_multi = call->resp->transaction.is_open;
+    if (call->command == NULL) {
+        return is_in_multi ? WAY_QUEUE : WAY_ERROR;
+    }
+    if (is_only_listening(call)) {
+        return WAY_ERROR;
+    }
+    if (is_in_multi && (call->command->flags & COMMAND_NOT_QUEUED) == 0) {
+        return WAY_QUEUE;
+    }
+    if (call_start(call) != NULL) {
+        return WAY_TASK;
+    }
+    return command_takes_options(call->command) ? WAY_NODE : WAY_HERE;
+}
+
+/* For a pause, for the feed that tracks its keys, for earlier messages, or for its script. */
+static bool has_to_wait(struct call *call, enum way way)
+{
+    return call->command != NULL &&
+           ((call->resp->session->front->pause.until_ms != 0 && pause_holds(call)) ||
+            ((call->resp->tracker != NULL || call->command->id == CMD_CLIENT) &&
+             tracking_holds_command(call)) ||
+            ((call->command->flags & COMMAND_SUBSCRIBED) != 0 && inbox_holds_command(call)) ||
+            (resp_publish_holds(call->resp) &&
+             op_has(call->command->op, COMMAND_MAY_HAVE_SCRIPT)) ||
+            (way != WAY_ERROR && resp_scripts_hold(call)));
+}
+
+/* The command is served now, whatever its reply will be. */
+static void begin_command(const struct call *call)
+{
+    struct resp_session *resp = call->resp;
+    resp->skip_this = resp->skip_next;
+    resp->skip_next = false;
+    resp->served++;
+    resp->session->front->commands_processed++;
+    if (call->command == NULL) {
+        return;
+    }
+    if (resp->tracker != NULL) {
+        tracking_begin_command(call);
+    }
+    resp->has_queued_write = resp->transaction.is_open &&
+                             (resp->has_queued_write || pause_takes_for_write(call->command));
+}
+
+void dispatch_begin_batch(const struct resp_session *resp, struct resp_batch *out_batch)
+{
+    out_batch->scope = (struct call_scope){0};
+    out_batch->output_limit = session_output_limit(resp->session);
+    out_batch->last = NULL;
+    out_batch->began_us = 0;
+    out_batch->may_repeat = false;
+}
+
+/* Whether the command differs from the last one only in its key. The prepared call points into
+ * resp->args, so it has the new key already. */
+static bool repeats_read(const struct resp_session *resp, const struct resp_batch *batch)
+{
+    return batch->may_repeat && resp->arg_count == 2 && resp->args == batch->call.args &&
+           resp->args[1].size <= KEY_SIZE_MAX &&
+           command_has_name(batch->call.command, resp->args[0]);
+}
+
+static bool dispatch_repeated(struct resp_batch *batch)
+{
+    struct call *call = &batch->call;
+    if (!has_its_turn(call, RUN_READS)) {
+        return false;
+    }
+    begin_command(call);
+    monitors_show(call);
+    submit(call, RUN_READS, batch);
+    batch->may_repeat = batch->last != NULL;
+    return true;
+}
+
+/* Whether the reply is the command's only effect. A read-only script may publish, and a blocking
+ * read may cancel the commands behind it. */
+static bool only_replies(const struct command *command)
+{
+    return (command->flags & (COMMAND_READONLY | COMMAND_BLOCKING | COMMAND_SESSION)) ==
+               COMMAND_READONLY &&
+           run_of(command) == RUN_READS && !op_has(command->op, COMMAND_MAY_HAVE_SCRIPT);
+}
+
+static bool dispatch_new(struct resp_session *resp, struct resp_batch *batch)
+{
+    struct call *call = &batch->call;
+    *call = (struct call){
+        .resp = resp, .args = resp->args, .arg_count = resp->arg_count, .protocol = resp->protocol};
+    batch->may_repeat = false;
+    resp_options_resolve(call);
+    if (resp->session->listener->mode == LISTENER_SENTINEL && call->command != NULL &&
+        !sentinel_has_command(call->command)) {
+        call->command = NULL;
+    }
+    const enum way way = way_of(call);
+    const bool by_node = way == WAY_NODE || way == WAY_TASK;
+    const enum run run = by_node ? run_of(call->command) : RUN_ALONE;
+    if (resp->in_flight > 0 &&
+        (is_late(call) ||
+         (by_node && (is_of_other_run(call, run, way == WAY_TASK) || call_may_wait(call))))) {
+        Q_MARK(FRONT_HELD);
+        return false;
+    }
+    note_command(call);
+    const enum access_verdict access = admit(call);
+    if (access == ACCESS_HELD || (access == ACCESS_GRANTED && has_to_wait(call, way))) {
+        return false;
+    }
+    resp->place.is_reader |=
+        resp->place.has_large && resp->in_flight == 0 && buf_size(resp->session->output) == 0;
+    if (by_node && access == ACCESS_GRANTED && !has_its_turn(call, run)) {
+        return false;
+    }
+    begin_command(call);
+    if (access == ACCESS_GRANTED && way != WAY_ERROR) {
+        monitors_show(call);
+        audit_command(call);
+    }
+    if (access == ACCESS_REFUSED) {
+        dispatch_answer(resp, call->command, buf_bytes(&resp->scratch));
+    } else if (resp->session->is_gone && by_node && only_replies(call->command)) {
+        dispatch_answer(resp, call->command, bytes_of("$-1\r\n", 5));
+    } else if (way == WAY_NODE) {
+        serve_by_node(call, run, batch);
+    } else if (way == WAY_QUEUE) {
+        serve_queued(call);
+    } else if (way == WAY_TASK) {
+        serve_by_task(call);
+    } else {
+        serve_here(call);
+    }
+    if (resp->session->login.attempt != NULL) {
+        login_cancel(resp->session); /* Its command was refused for another reason. */
+    }
+    /* Other commands may change the connection's settings, and a script may have run long. */
+    if (way != WAY_NODE || op_has(call->command->op, COMMAND_MAY_HAVE_SCRIPT)) {
+        dispatch_begin_batch(resp, batch);
+    }
+    return true;
+}
+
+bool dispatch_command(struct resp_session *resp, struct resp_batch *batch)
+{
+    return repeats_read(resp, batch) ? dispatch_repeated(batch) : dispatch_new(resp, batch);
+}
+
+void dispatch_end_input(struct resp_session *resp)
+{
+    fair_share_served(&resp->session->front->share, &resp->place, call_up);
+}

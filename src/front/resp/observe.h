@@ -1,0 +1,28 @@
+/* What is noted of each RESP command: its line for MONITOR, and its counts for INFO. */
+#ifndef Q_FRONT_RESP_OBSERVE_H
+#define Q_FRONT_RESP_OBSERVE_H
+
+#include "front/commands.h"
+
+struct front;
+struct slot;
+
+/* Shows a command that is about to be served to the node's monitors. */
+void monitors_show(const struct call *call);
+bool monitors_are_there(const struct front *front);
+/* Shows the calls that a request's script has made (db/pubsub/publication.h). */
+void monitors_show_trace(const struct slot *slot, struct bytes trace);
+/* The connection is no monitor any more, if it was one. */
+void monitor_end(struct resp_session *resp);
+bool monitor_is_on(const struct resp_session *resp);
+
+/* Counts a command by its printed reply. `began_us` is from metrics_begin, or 0 if it was answered
+ * without being run: an error is then a rejection. */
+void resp_count_printed(const struct resp_session *resp,
+                        const struct command *command,
+                        uint64_t began_us,
+                        struct bytes printed);
+/* Counts and times a command that the node has answered, in the form of db/reply.h. */
+void resp_count_answered(const struct slot *slot, struct bytes reply);
+
+#endif

@@ -1,0 +1,493 @@
+#include "front/resp/options.h"
+
+#include "base/inline.h"
+#include "base/mark.h"
+#include "db/text/request_id.h"
+#include "front/acl/directory.h"
+#include "front/request_level.h"
+#include "front/resp/causal.h"
+#include "front/resp/handlers.h"
+#include "front/resp/session.h"
+#include "node/context/causal.h"
+
+/* ---- levels ---- */
+
+static bool take_level(struct call *call, struct bytes value)
+{
+    const bool writes = op_writes(call->command->op);
+    const char *what = writes ? "write" : "read";
+    enum cluster_level level = CLUSTER_LEVEL_LINEARIZABLE;
+    const bool is_known =
+        cluster_level_parse(value, &level) && cluster_engine_serves(call->keyspace->engine, level);
+    if (is_known && request_level_is_possible(call->keyspace, writes, level)) {
+        call->request.level = request_level_of(level);
+        return true;
+    }
+    Q_MARK(FRONT_LEVEL_REFUSED);
+    char possible[REQUEST_LEVELS_SIZE];
+    request_levels_print(call->keyspace, writes, possible);
+    if (!is_known) {
+        resp_print_error_format(call->out, "LEVEL", "'%.*s' is not possible; a %s here can be: %s",
+                                (int)(value.size < 32 ? value.size : 32), (const char *)value.data,
+                                what, possible);
+    } else if (level == CLUSTER_LEVEL_LOCAL && writes) {
+        resp_print_error_format(call->out, "LEVEL", "local is for reads; a write here can be: %s",
+                                possible);
+    } else {
+        resp_print_error_format(
+            call->out, "LEVEL", "%s is below the floor of keyspace '%s'; a %s here can be: %s",
+            cluster_level_text(level), call->keyspace->name.text, what, possible);
+    }
+    return false;
+}
+
+/* The connection's level, or else its user's; 0 = neither has one. */
+static enum cluster_level preferred_level(const struct call *call)
+{
+    const enum cluster_level own = resp_session_level(call->resp);
+    return own == 0 && call->resp->session->front->checks_access
+               ? session_user_level(call->resp->session)
+               : own;
+}
+
+enum level resp_options_default_level(const struct call *call)
+{
+    const enum cluster_level own = preferred_level(call);
+    enum cluster_level level = call->keyspace->level;
+    if (own != 0 && cluster_engine_serves(call->keyspace->engine, own)) {
+        level = cluster_level_is_below(own, call->keyspace->floor) ? call->keyspace->floor : own;
+    }
+    return level == CLUSTER_LEVEL_LINEARIZABLE ? LEVEL_DEFAULT : request_level_of(level);
+}
+
+/* In a Raft keyspace, what is queued for EXEC and what WATCH reads is as strict as a write, and
+ * writes are linearizable. */
+static void take_default_level(struct call *call, enum level level)
+{
+    const enum op op = call->command->op;
+    const bool is_strict = call->keyspace->engine == CLUSTER_ENGINE_RAFT &&
+                           (op_writes(op) || op == OP_VERSIONS || call->resp->transaction.is_open);
+    if (level != LEVEL_DEFAULT && !is_strict) {
+        call->request.level = level;
+    }
+}
+
+/* ---- the others ---- */
+
+static bool take_max_stale(struct call *call, struct bytes value)
+{
+    int64_t ms = 0;
+    if (op_writes(call->command->op)) {
+        resp_print_error_format(call->out, "ERR", "MAXSTALE is for reads");
+        return false;
+    }
+    if (!bytes_to_int64(value, &ms) || ms <= 0) {
+        resp_print_error_format(call->out, "ERR", "MAXSTALE must be a positive number of ms");
+        return false;
+    }
+    call->request.max_stale_ms = (uint64_t)ms;
+    return true;
+}
+
+static bool take_request_id(struct call *call, struct bytes value)
+{
+    if (!op_writes(call->command->op)) {
+        resp_print_error_format(call->out, "ERR", "REQID is for writes");
+        return false;
+    }
+    if (!request_id_is_sound(value)) {
+        Q_MARK(FRONT_ID_REFUSED);
+        resp_print_error_format(call->out, "ERR",
+                                "REQID must be <unix ms>-<1 to 40 of A-Z a-z 0-9 _ ->");
+        return false;
+    }
+    call->request.request_id = value;
+    return true;
+}
+
+static bool take_meta(struct call *call, struct bytes value)
+{
+    (void)value;
+    call->wants_meta = true;
+    if (call->prefix != NULL && call->resp->transaction.is_open) {
+        resp_print_error_format(call->out, "ERR", "WITHMETA is not possible in a transaction");
+        return false;
+    }
+    return resp_causal_may_have_meta(call);
+}
+
+static bool parse_stamp(struct bytes text, struct dot *out_stamp)
+{
+    const uint8_t *point = text.size > 0 ? memchr(text.data, '.', text.size) : NULL;
+    const size_t size = point != NULL ? (size_t)(point - text.data) : 0;
+    int64_t time = 0;
+    int64_t origin = 0;
+    if (point == NULL || !bytes_to_int64(bytes_of(text.data, size), &time) ||
+        !bytes_to_int64(bytes_of(point + 1, text.size - size - 1), &origin) || time <= 0 ||
+        origin <= 0 || origin > INT32_MAX) {
+        return false;
+    }
+    *out_stamp = (struct dot){(hlc_time)time, (origin_id)origin};
+    return true;
+}
+
+static bool take_stamp(struct call *call, struct bytes value)
+{
+    const enum command_id id = call->command->id;
+    const bool is_plain =
+        (id == CMD_SET && call->arg_count == 3) || (id == CMD_DEL && call->arg_count == 2);
+    if (!is_plain || call->resp->transaction.is_open || call->keyspace->keeps_siblings ||
+        call->keyspace->engine != CLUSTER_ENGINE_LEADERLESS ||
+        !request_level_is_possible(call->keyspace, true, CLUSTER_LEVEL_ONE)) {
+        resp_print_error_format(call->out, "ERR",
+                                "STAMP is for a plain SET or DEL of one key, in a leaderless "
+                                "keyspace that allows level one and keeps no siblings");
+        return false;
+    }
+    call->copy = (struct write_copy){.kind = COPY_NONE};
+    if (bytes_equal_word(value, "NEW")) {
+        call->copy.kind = COPY_QUERY;
+    } else if (parse_stamp(value, &call->copy.stamp)) {
+        call->copy.kind = COPY_ORDERED;
+    } else if (!bytes_equal_word(value, "NONE")) {
+        resp_print_error_format(call->out, "ERR", "STAMP must be NEW, NONE or a reply to NEW");
+        return false;
+    }
+    call->has_stamp = true;
+    return true;
+}
+
+/* ---- valid values: they tell trailing options of variadic commands from data ---- */
+
+/* A level below the floor counts, and is refused later. Raising the floor must not turn the options
+ * of a running program into data. */
+static bool is_valid_level(const struct call *call, struct bytes value)
+{
+    enum cluster_level level = 0;
+    return cluster_level_parse(value, &level) &&
+           !(level == CLUSTER_LEVEL_LOCAL && op_writes(call->command->op)) &&
+           (call->keyspace == NULL || cluster_engine_serves(call->keyspace->engine, level));
+}
+
+static bool is_valid_max_stale(const struct call *call, struct bytes value)
+{
+    int64_t ms = 0;
+    return !op_writes(call->command->op) && bytes_to_int64(value, &ms) && ms > 0;
+}
+
+/* Also in leaderless keyspaces, which refuse it: `quorate del` of 0.1.0 relies on that error. */
+static bool is_valid_request_id(const struct call *call, struct bytes value)
+{
+    return op_writes(call->command->op) && request_id_is_sound(value);
+}
+
+static bool is_valid_token(const struct call *call, struct bytes value)
+{
+    struct token token = {0};
+    return value.size > 0 && causal_take(session_cluster(call->resp->session), value, &token);
+}
+
+static bool is_valid_meta(const struct call *call, struct bytes value)
+{
+    (void)value;
+    return call->keyspace == NULL || resp_causal_has_meta(call);
+}
+
+/* ---- the table ---- */
+
+enum option_id {
+    OPTION_LEVEL,
+    OPTION_MAX_STALE,
+    OPTION_REQUEST_ID,
+    OPTION_AFTER,
+    OPTION_META,
+    OPTION_STAMP, /* From here on, only after Q.WITH. */
+    OPTION_COUNT  /* Also: no option. */
+};
+
+static const struct option {
+    const char *name;
+    size_t width; /* Words, including the name. */
+    bool (*take)(struct call *call, struct bytes value);
+    bool (*is_valid)(const struct call *call, struct bytes value);
+} options[OPTION_COUNT] = {
+    [OPTION_LEVEL] = {"LEVEL", 2, take_level, is_valid_level},
+    [OPTION_MAX_STALE] = {"MAXSTALE", 2, take_max_stale, is_valid_max_stale},
+    [OPTION_REQUEST_ID] = {"REQID", 2, take_request_id, is_valid_request_id},
+    [OPTION_AFTER] = {"AFTER", 2, resp_causal_after, is_valid_token},
+    [OPTION_META] = {"WITHMETA", 1, take_meta, is_valid_meta},
+    [OPTION_STAMP] = {"STAMP", 2, take_stamp, NULL},
+};
+
+/* The options of one command line. */
+struct found {
+    bool has[OPTION_COUNT];
+    struct bytes values[OPTION_COUNT]; /* The last word of each. */
+    size_t own_count;                  /* Arguments that are left for the command. */
+};
+
+static enum option_id option_named(struct bytes word)
+{
+    size_t id = 0;
+    while (id < OPTION_COUNT && !bytes_equal_word(word, options[id].name)) {
+        id++;
+    }
+    return (enum option_id)id;
+}
+
+/* ---- the prefix form ---- */
+
+/* The position of the command name in a Q.WITH line; `count` or more when there is none. */
+Q_NOINLINE static size_t skip_prefix(const struct bytes *args, size_t count)
+{
+    size_t at = 1;
+    while (at < count && option_named(args[at]) != OPTION_COUNT) {
+        at += options[option_named(args[at])].width;
+    }
+    return at;
+}
+
+/* False after printing an error. */
+static bool find_in_prefix(const struct call *call, struct found *found)
+{
+    for (size_t at = 0; at < call->prefix_count;) {
+        const enum option_id id = option_named(call->prefix[at]);
+        if (found->has[id]) {
+            resp_print_error_format(call->out, "ERR", "Q.WITH: %s is given twice",
+                                    options[id].name);
+            return false;
+        }
+        at += options[id].width;
+        found->has[id] = true;
+        found->values[id] = call->prefix[at - 1];
+    }
+    return true;
+}
+
+/* ---- the trailing form ---- */
+
+static bool allows_trailing(const struct resp_session *resp)
+{
+    return resp->trailing == TRAILING_AS_LISTENER ? !resp->session->listener->ignores_trailing
+                                                  : resp->trailing == TRAILING_ON;
+}
+
+/* A cheap test that rules out most lines. The line has two words or more. */
+static bool may_end_with_option(const struct call *call)
+{
+    for (size_t id = 0; id < OPTION_STAMP; id++) {
+        const struct bytes word = call->args[call->arg_count - options[id].width];
+        if (bytes_equal_word(word, options[id].name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool reads_trailing(const struct call *call)
+{
+    const int arity = call->command->arity;
+    return call->prefix == NULL && call->arg_count > (size_t)(arity < 0 ? -arity : arity) &&
+           command_takes_trailing_options(call->command) && allows_trailing(call->resp) &&
+           may_end_with_option(call);
+}
+
+/* Takes a list of arbitrary words, which may end like an option. */
+static bool is_variadic(const struct command *command)
+{
+    return (command->flags & COMMAND_GUESSES) != 0 || command->keys.last < 0;
+}
+
+/* How many arguments cannot be options: those the command needs, and the free text after IFEQ,
+ * IFNE and MATCH. */
+static size_t count_reserved(const struct call *call)
+{
+    const int arity = call->command->arity;
+    size_t reserved = (size_t)(arity < 0 ? -arity : arity);
+    if (arity > 0 || is_variadic(call->command)) {
+        return reserved;
+    }
+    for (size_t at = reserved; at + 1 < call->arg_count; at++) {
+        const struct bytes word = call->args[at];
+        if (bytes_equal_word(word, "IFEQ") || bytes_equal_word(word, "IFNE") ||
+            bytes_equal_word(word, "MATCH")) {
+            at++;
+            reserved = at + 1;
+        }
+    }
+    return reserved;
+}
+
+/* For other commands a trailing WITHMETA is a key or a member. */
+static bool may_end_with_meta(enum op op, size_t count)
+{
+    /* Pairs and options leave an even count, so only an odd word is not a value. */
+    const bool follows_pairs = op == OP_HSET && count % 2 == 1;
+    return op == OP_GET || op == OP_SET || op == OP_DEL || op == OP_INCRBY ||
+           (request_merges_as_set(op) && op != OP_SSCAN) || op == OP_HGETALL || op == OP_HDEL ||
+           request_is_about_siblings(op) || follows_pairs;
+}
+
+/* Do the first `count` arguments end with this option? They have room for it. */
+static bool ends_with(const struct call *call, size_t count, enum option_id id)
+{
+    const struct option *option = &options[id];
+    const struct bytes name = call->args[count - option->width];
+    const bool is_named = (call->command->flags & COMMAND_GUESSES) != 0
+                              ? bytes_equal(name, bytes_of_text(option->name))
+                              : bytes_equal_word(name, option->name);
+    return is_named && (id != OPTION_META || may_end_with_meta(call->command->op, count)) &&
+           (!is_variadic(call->command) || option->is_valid(call, call->args[count - 1]));
+}
+
+/* Reads options from the end, until a word is none, repeats one or is `excluded`. */
+static struct found scan_trailing(const struct call *call, enum option_id excluded)
+{
+    const size_t reserved = count_reserved(call);
+    struct found found = {.own_count = call->arg_count};
+    /* WITHMETA is tried first: it may also be the value of what precedes it. */
+    size_t untried = found.own_count > reserved ? OPTION_STAMP : 0;
+    while (untried > 0) {
+        const enum option_id id = (enum option_id)(untried - 1);
+        untried--;
+        if (id != excluded && !found.has[id] && found.own_count >= reserved + options[id].width &&
+            ends_with(call, found.own_count, id)) {
+            found.has[id] = true;
+            found.values[id] = call->args[found.own_count - 1];
+            found.own_count -= options[id].width;
+            untried = OPTION_STAMP;
+        }
+    }
+    return found;
+}
+
+static bool reads_locally(const struct call *call, const struct found *found)
+{
+    if (found->has[OPTION_LEVEL]) {
+        return bytes_equal_word(found->values[OPTION_LEVEL], "LOCAL");
+    }
+    return call->keyspace == NULL || call->keyspace->level == CLUSTER_LEVEL_LOCAL ||
+           preferred_level(call) == CLUSTER_LEVEL_LOCAL;
+}
+
+static struct found find_trailing(const struct call *call)
+{
+    const struct found found = scan_trailing(call, OPTION_COUNT);
+    const bool has_useless_age =
+        found.has[OPTION_MAX_STALE] && is_variadic(call->command) && !reads_locally(call, &found);
+    return has_useless_age ? scan_trailing(call, OPTION_MAX_STALE) : found;
+}
+
+/* ---- both ---- */
+
+/* Most subcommands are answered by their parent; one for the node takes the command's place. */
+static void look_up(struct call *call)
+{
+    /* A pipeline often repeats one command. A call from the HTTP route has no session. */
+    const struct resp_session *resp = call->resp;
+    const struct command *last =
+        resp != NULL && resp->last_parent == NULL ? resp->last_command : NULL;
+    const struct command *command =
+        last != NULL && command_has_name(last, call->args[0]) ? last : commands_find(call->args[0]);
+    call->command = command;
+    if (command == NULL || command->subcommands == NULL || call->arg_count < 2) {
+        return;
+    }
+    const struct command *sub = commands_find_sub(command, call->args[1]);
+    if (sub != NULL && command_handlers[sub->id].answer == NULL) {
+        call->parent = command;
+        call->command = sub;
+    }
+}
+
+void resp_options_resolve(struct call *call)
+{
+    look_up(call);
+    if (call->command == NULL || call->command->id != CMD_Q_WITH) {
+        return;
+    }
+    const size_t at = skip_prefix(call->args, call->arg_count);
+    if (at >= call->arg_count) {
+        return;
+    }
+    struct call inner = *call;
+    inner.prefix = call->args + 1;
+    inner.prefix_count = at - 1;
+    inner.args += at;
+    inner.arg_count -= at;
+    look_up(&inner);
+    if (inner.command == NULL || command_takes_options(inner.command)) {
+        *call = inner;
+    }
+}
+
+/* Takes the options of a command that may have some. False after printing an error. */
+Q_NOINLINE static bool take_options(struct call *call, enum level default_level)
+{
+    struct found found = {.own_count = call->arg_count};
+    if (call->prefix == NULL) {
+        found = find_trailing(call);
+    } else if (!find_in_prefix(call, &found)) {
+        return false;
+    }
+    call->arg_count = found.own_count;
+    for (size_t id = 0; id < OPTION_COUNT; id++) {
+        if (found.has[id] && !options[id].take(call, found.values[id])) {
+            return false;
+        }
+    }
+    if (!found.has[OPTION_LEVEL]) {
+        take_default_level(call, default_level);
+    }
+    if (found.has[OPTION_MAX_STALE] && call->request.level != LEVEL_LOCAL) {
+        resp_print_error_format(call->out, "ERR", "MAXSTALE needs LEVEL local");
+        return false;
+    }
+    return true;
+}
+
+bool resp_options_take(struct call *call, enum level default_level)
+{
+    if (call->prefix != NULL || reads_trailing(call)) {
+        return take_options(call, default_level);
+    }
+    take_default_level(call, default_level);
+    return true;
+}
+
+size_t resp_options_begin(const struct call *call)
+{
+    return reads_trailing(call) ? find_trailing(call).own_count : call->arg_count;
+}
+
+/* ---- commands ---- */
+
+/* Only reached when resp_options_resolve found nothing to unwrap. */
+void answer_q_with(struct call *call)
+{
+    const size_t at = skip_prefix(call->args, call->arg_count);
+    if (at >= call->arg_count) {
+        resp_print_error_format(call->out, "ERR",
+                                "Q.WITH needs a command after its options, as in Q.WITH LEVEL "
+                                "local GET key");
+        return;
+    }
+    const struct bytes name = call->args[at];
+    resp_print_error_format(call->out, "ERR", "Q.WITH: '%.*s' takes no options", (int)name.size,
+                            (const char *)name.data);
+}
+
+void answer_client_trailing_options(struct call *call)
+{
+    if (call->arg_count == 2) {
+        resp_print_text(call->out, allows_trailing(call->resp) ? "on" : "off");
+        return;
+    }
+    const bool is_on = bytes_equal_word(call->args[2], "ON");
+    if (call->arg_count > 3 || !(is_on || bytes_equal_word(call->args[2], "OFF"))) {
+        (void)call_syntax_error(call);
+        return;
+    }
+    call->resp->trailing = is_on ? TRAILING_ON : TRAILING_OFF;
+    resp_print_status(call->out, bytes_of_text("OK"));
+}

@@ -1,0 +1,71 @@
+/* A front's caches of scripts and functions, and their renewal in the background, so that a call
+ * does not wait for group 0.
+ *
+ * From cluster version 4 on the leases are long enough for distant nodes, and the node that changes
+ * scripts or functions broadcasts a revocation:
+ *
+ *   message   answer
+ *   'F'       the version of the receiver's cluster map, u64
+ */
+#ifndef Q_FRONT_RESP_SCRIPTS_SCRIPT_CACHES_H
+#define Q_FRONT_RESP_SCRIPTS_SCRIPT_CACHES_H
+
+#include "db/script/cache.h"
+#include "front/resp/scripts/function_cache.h"
+#include "front/session/session.h"
+#include "node/links/broadcast.h"
+
+#define REVOCATION_TAG      'F'
+#define RECENT_SCRIPT_COUNT 64
+
+/* A read of group 0 that is repeated while its cache holds anything. */
+struct renewal {
+    struct node_request request;
+    uint64_t due_ms;
+    uint64_t asked_ms;
+    uint64_t generation; /* The cache's, when the request was sent. */
+    bool is_pending;
+};
+
+struct front_scripts {
+    struct script_cache bodies;
+    /* Of texts that EVAL was given, by their hashes. */
+    struct script_sha recent[RECENT_SCRIPT_COUNT];
+    uint64_t generation;
+    uint64_t trusted_until_ms; /* A later call first asks whether the registry was flushed. */
+    struct function_cache functions;
+    struct renewal script_renewal;
+    struct renewal function_renewal;
+    bool is_renewed; /* Between the first script_caches_turn and script_caches_stop. */
+};
+
+/* Creates the caches on first use. They are borrowed while the front has a session. */
+struct front_scripts *script_caches_of(struct front *front);
+/* How long a read of group 0 that is sent now keeps a cache valid. */
+uint32_t script_caches_lease_ms(const struct front *front);
+void script_caches_turn(struct front *front, uint64_t now_ms);
+uint64_t script_caches_deadline(const struct front *front);
+/* Ends the renewals, before the node is freed. */
+void script_caches_stop(struct front *front);
+/* Frees the caches if the front has no session and does not renew them. */
+void script_caches_release(struct front *front);
+
+/* Ends the leases of all nodes. Zeroed at first, and must not move until revocation_end. */
+struct revocation {
+    struct broadcast broadcast;
+    uint64_t began_ms;
+    uint64_t map_version;
+    size_t awaited_count; /* Nodes that have not confirmed it. */
+    bool is_sent;
+    bool is_pending;
+};
+
+/* Call it after the change is committed. */
+void revocation_begin(struct revocation *revocation, struct front *front);
+/* When no lease from before the change is left. */
+uint64_t revocation_deadline(const struct revocation *revocation, const struct front *front);
+/* Stops waiting for confirmations; the message is still delivered. */
+void revocation_end(struct revocation *revocation, struct front *front);
+void revocation_receive(struct front *front, struct buf *answer);
+
+#endif

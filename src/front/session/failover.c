@@ -1,0 +1,82 @@
+#include "front/session/failover.h"
+
+#include "base/inline.h"
+#include "front/resp/cluster/isolation.h"
+#include "front/resp/cluster/sentinel.h"
+#include "front/session/session.h"
+#include "node/control/health/local_status.h"
+
+#define CHECK_EVERY_MS 100
+
+bool failover_hears(const struct node *node, node_id id)
+{
+    /* Who allows requests more time has a slow network, or wants them to outlast an outage. */
+    const uint64_t scaled_ms = (uint64_t)node_request_timeout_ms(node->ctx) * 2 / 5;
+    const uint64_t silence_ms = scaled_ms > FAILOVER_SILENCE_MS ? scaled_ms : FAILOVER_SILENCE_MS;
+    return id != NODE_NONE && links_silent_ms(node->links, id) < silence_ms;
+}
+
+Q_NOINLINE static bool hears_majority(const struct node *node)
+{
+    const struct cluster_map *map = node_map(node->ctx);
+    if (map == NULL) {
+        return true; /* Requests wait for the cluster to form. */
+    }
+    const struct cluster_members *voters = &map->root.replicas;
+    size_t heard = 0;
+    for (size_t i = 0; i < voters->count; i++) {
+        heard += failover_hears(node, voters->nodes[i]) ? 1 : 0;
+    }
+    return 2 * heard > voters->count && !node_is_cut_off(node->control, node_self(node->ctx));
+}
+
+static void check_peers(struct front *front, uint64_t now_ms)
+{
+    struct failover *failover = &front->failover;
+    if (hears_majority(front->node)) {
+        failover->doubt_at_ms = 0;
+        failover->is_isolated = false;
+        return;
+    }
+    if (failover->doubt_at_ms == 0) {
+        failover->doubt_at_ms = now_ms;
+        node_ask_silent(front->node->control);
+    }
+    if (now_ms >= failover->doubt_at_ms + FAILOVER_CONFIRM_MS) {
+        const bool is_new = !failover->is_isolated;
+        failover->is_isolated = true;
+        isolation_end_waits(front, is_new);
+    }
+}
+
+bool failover_is_isolated(const struct front *front)
+{
+    return front->failover.is_isolated && !hears_majority(front->node);
+}
+
+void failover_turn(struct front *front, uint64_t now_ms)
+{
+    struct failover *failover = &front->failover;
+    const bool is_due = now_ms >= failover->check_at_ms;
+    if (is_due) {
+        failover->check_at_ms = now_ms + CHECK_EVERY_MS;
+        check_peers(front, now_ms);
+    }
+    const node_id master = is_due || front->channels != NULL ? sentinel_master(front) : NODE_NONE;
+    if (master != NODE_NONE && master != failover->master) {
+        failover->master = master;
+        failover->change_count++;
+        failover->announce_at_ms = now_ms + FAILOVER_ANNOUNCE_MS;
+    }
+    if (failover->announce_at_ms != 0 && now_ms >= failover->announce_at_ms) {
+        sentinel_announce(front);
+        failover->announced = failover->master;
+        failover->announce_at_ms = 0;
+    }
+}
+
+uint64_t failover_deadline(const struct failover *failover)
+{
+    const bool is_in_doubt = failover->doubt_at_ms != 0 && !failover->is_isolated;
+    return is_in_doubt || failover->announce_at_ms != 0 ? failover->check_at_ms : UINT64_MAX;
+}

@@ -1,0 +1,98 @@
+/* What INFO commandstats and errorstats, and LATENCY LATEST, tell of the RESP commands that a node
+ * has served. CONFIG RESETSTAT zeroes it. */
+#ifndef Q_FRONT_STATS_COMMAND_STATS_H
+#define Q_FRONT_STATS_COMMAND_STATS_H
+
+#include "base/bytes.h"
+#include "base/os/buf.h"
+
+struct command;
+
+#define COMMAND_STATS_ROWS 512
+/* Scripts can make up prefixes: errors with further ones count only in the total. */
+#define ERROR_STATS_ROWS  128
+#define ERROR_PREFIX_SIZE 32
+
+struct command_counts {
+    uint64_t calls;
+    uint64_t total_us; /* Until the reply, with what it waited for. */
+    uint64_t rejected; /* Refused before they ran; not in `calls`. */
+    uint64_t failed;
+};
+
+struct error_count {
+    char prefix[ERROR_PREFIX_SIZE];
+    uint64_t count;
+};
+
+/* Of the RESP listeners, since the start. */
+struct client_traffic {
+    uint64_t input_bytes;
+    uint64_t output_bytes;
+    uint64_t refused; /* Connections. */
+};
+
+/* Commands or bytes a second, between the last two samples. */
+struct command_rate {
+    uint64_t sampled_at_ms;
+    uint64_t sampled_total;
+    uint64_t per_second;
+};
+
+struct command_stats {
+    struct command_counts commands[COMMAND_STATS_ROWS]; /* By id. */
+    struct error_count errors[ERROR_STATS_ROWS];
+    size_t error_count;
+    uint64_t error_total;
+    uint64_t hits; /* Of reads, by their replies. */
+    uint64_t misses;
+    struct command_rate rate;
+    struct command_rate input_rate;
+    struct command_rate output_rate;
+    /* Refusals of access control, by the reason in ACL LOG. */
+    uint64_t denied_logins;
+    uint64_t denied_commands;
+    uint64_t denied_keys;
+    uint64_t denied_channels;
+    /* Counters that are kept elsewhere, as they were at the last reset. */
+    uint64_t connections_before;
+    uint64_t expired_before;
+    struct client_traffic traffic_before;
+};
+
+/* As many as Redis keeps. */
+#define LATENCY_SAMPLES_MAX 160
+
+/* The longest command of one second. */
+struct latency_sample {
+    uint64_t at_s;
+    uint64_t took_ms;
+};
+
+/* Commands that took at least latency-monitor-threshold. Zeroed = none. */
+struct latency_spikes {
+    struct latency_sample samples[LATENCY_SAMPLES_MAX]; /* A ring. */
+    uint64_t count;                                     /* Ever. */
+    uint64_t longest_ms;
+};
+
+/* `error` is the text of its reply if that is an error, else empty. `command` may be NULL. */
+void command_stats_add(struct command_stats *stats,
+                       const struct command *command,
+                       uint64_t took_us,
+                       struct bytes error);
+void command_stats_reject(struct command_stats *stats,
+                          const struct command *command,
+                          struct bytes error);
+/* Counts a read of keys as a miss if its reply (db/reply.h) is nil or empty, else as a hit; MGET
+ * counts once for each key. */
+void command_stats_count_read(struct command_stats *stats,
+                              const struct command *command,
+                              struct bytes reply);
+/* Takes a sample if the last one is a second old. */
+void command_rate_sample(struct command_rate *rate, uint64_t total, uint64_t now_ms);
+/* The lines of the two sections. */
+void command_stats_print(const struct command_stats *stats, struct buf *out);
+void command_stats_print_errors(const struct command_stats *stats, struct buf *out);
+
+#endif

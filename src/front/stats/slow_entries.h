@@ -1,0 +1,43 @@
+/* Puts the requests of RESP and HTTP sessions into the slow log, and hides keys from its readers.
+ */
+#ifndef Q_FRONT_STATS_SLOW_ENTRIES_H
+#define Q_FRONT_STATS_SLOW_ENTRIES_H
+
+#include "base/short_bytes.h"
+#include "front/stats/slow_log.h"
+
+/* Stands for the name of a key that the reader may not read. */
+#define SLOW_KEY_HIDDEN "(hidden)"
+
+struct node_request;
+struct session;
+
+static inline void slow_word_keep(struct slow_word *out, struct bytes word)
+{
+    out->size = (uint16_t)(word.size < UINT16_MAX ? word.size : UINT16_MAX);
+    word.size = word.size < SLOW_WORD_SIZE_MAX ? word.size : SLOW_WORD_SIZE_MAX;
+    (void)short_bytes_copy(out->start, word);
+}
+
+/* A key_visit_fn whose context is a struct slow_command. */
+bool slow_command_keep_key(void *context, struct bytes key);
+/* Adds the keys of the first commands, or else the key by which the transaction is routed. */
+void slow_command_keep_transaction(struct slow_command *out, const struct request *exec);
+/* Describes a request that no Redis command stands behind, before it is submitted. */
+void slow_command_of_request(struct slow_command *out, const struct request *request);
+/* In lower case. */
+void slow_command_name(const struct slow_command *command, char out[SLOW_NAME_SIZE]);
+
+/* Logs an answered request for which slow_log_takes holds. */
+void slow_entry_add(const struct session *session,
+                    const struct slow_command *command,
+                    const struct node_request *request,
+                    uint64_t took_us,
+                    const char *client_name);
+
+/* Whether the session's user may GET that key. */
+bool slow_may_show_key(const struct session *reader, keyspace_id keyspace, struct bytes key);
+/* The entry's command as that session may see it. */
+struct slow_command slow_entry_shown(const struct session *reader, const struct slow_entry *entry);
+
+#endif

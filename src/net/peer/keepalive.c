@@ -1,0 +1,316 @@
+#include "net/peer/keepalive.h"
+
+#include "base/check.h"
+#include "base/limits.h"
+#include "base/os/clock.h"
+#include "base/os/cpu_clock.h"
+#include "base/os/heap.h"
+#include "base/os/thread.h"
+#include "tls/stream.h"
+
+#include <errno.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <poll.h>
+#include <pthread.h>
+#include <stdatomic.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+/* Of a connection that is being made; a slower one is used the next time. */
+#define CONNECT_WAIT_MS 5
+/* Likewise for the steps of a TLS handshake. */
+#define HANDSHAKE_ROUNDS 4
+/* While the loop runs, the thread looks for new targets so often, and redials so often. */
+#define REFRESH_MS 500
+#define REDIAL_MS  5000
+
+struct keepalive {
+    pthread_t thread;
+    pthread_t loop_thread;
+    pthread_mutex_t lock; /* Of the targets. */
+    struct keepalive_target targets[CLUSTER_NODES_MAX];
+    size_t target_count;
+    struct tls_context *tls; /* One reference; NULL = none. */
+    atomic_uint_fast64_t due_ms;
+    uint32_t every_ms;
+    uint64_t computing_ms;
+    int stop_fd;
+    atomic_bool has_spoken;
+    bool has_new_targets; /* Under `lock`. */
+};
+
+/* The thread's connection to one peer. */
+struct line {
+    struct keepalive_target target;
+    struct tls_stream *stream; /* Owned; NULL = plain, or closed. */
+    uint64_t redial_at_ms;
+    int fd; /* Negative = closed. */
+    bool is_shaking_hands;
+};
+
+struct lines {
+    struct line *items; /* Owned. */
+    size_t count;
+};
+
+/* False when the thread is to end. */
+static bool sleep_for(const struct keepalive *keepalive, uint64_t ms)
+{
+    struct pollfd stop = {.fd = keepalive->stop_fd, .events = POLLIN};
+    return poll(&stop, 1, (int)ms) <= 0;
+}
+
+static void hang_up(struct line *line)
+{
+    tls_stream_free(line->stream);
+    if (line->fd >= 0) {
+        (void)close(line->fd);
+    }
+    line->stream = NULL;
+    line->fd = -1;
+    line->is_shaking_hands = false;
+}
+
+static void dial(struct line *line, struct tls_context *tls)
+{
+    const struct sockaddr_storage *address = &line->target.address;
+    const socklen_t size =
+        address->ss_family == AF_INET ? sizeof(struct sockaddr_in) : sizeof(struct sockaddr_in6);
+    line->redial_at_ms = clock_monotonic_ms() + REDIAL_MS;
+    line->fd = socket(address->ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    if (line->fd < 0 ||
+        (connect(line->fd, (const struct sockaddr *)address, size) != 0 && errno != EINPROGRESS)) {
+        hang_up(line);
+        return;
+    }
+    const int on = 1;
+    (void)setsockopt(line->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on); /* It only saves time. */
+    if (line->target.tls_host[0] != '\0') {
+        line->stream = tls_stream_new_socket(tls, TLS_DIAL_NODE, line->target.tls_host, line->fd);
+        Q_CHECK(line->stream != NULL); /* Out of memory, as in heap_alloc. */
+        line->is_shaking_hands = true;
+    }
+}
+
+/* Discards what the peer has sent. False if the connection has ended. */
+static bool drain(const struct line *line)
+{
+    uint8_t ignored[4096];
+    const ssize_t size = recv(line->fd, ignored, sizeof ignored, 0);
+    return size > 0 || (size < 0 && errno == EAGAIN);
+}
+
+/* Returns the line for a target, with the connection that `old` had to its address. */
+static struct line take_line(struct lines *old, const struct keepalive_target *target)
+{
+    const struct bytes address = bytes_of(&target->address, sizeof target->address);
+    struct line line = {.fd = -1};
+    for (size_t i = 0; i < old->count; i++) {
+        const struct keepalive_target *known = &old->items[i].target;
+        if (bytes_equal(bytes_of(&known->address, sizeof known->address), address) &&
+            strcmp(known->tls_host, target->tls_host) == 0) {
+            line = old->items[i];
+            old->items[i] = old->items[--old->count];
+            break;
+        }
+    }
+    line.target = *target;
+    return line;
+}
+
+static void free_lines(struct lines *lines)
+{
+    for (size_t i = 0; i < lines->count; i++) {
+        hang_up(&lines->items[i]);
+    }
+    heap_free(lines->items);
+}
+
+/* Follows the targets: connects to all while the loop is held up, else to those on standby. */
+static void refresh(struct keepalive *keepalive, struct lines *lines, bool is_held_up)
+{
+    struct lines old = {0};
+    Q_CHECK(pthread_mutex_lock(&keepalive->lock) == 0);
+    if (keepalive->has_new_targets) {
+        keepalive->has_new_targets = false;
+        old = *lines;
+        lines->count = keepalive->target_count;
+        lines->items = heap_alloc((lines->count + 1) * sizeof *lines->items);
+        for (size_t i = 0; i < lines->count; i++) {
+            lines->items[i] = take_line(&old, &keepalive->targets[i]);
+        }
+    }
+    struct tls_context *tls = tls_context_share(keepalive->tls);
+    Q_CHECK(pthread_mutex_unlock(&keepalive->lock) == 0);
+    free_lines(&old);
+    for (size_t i = 0; i < lines->count; i++) {
+        struct line *line = &lines->items[i];
+        const bool is_wanted = is_held_up || line->target.is_standby;
+        if (!is_wanted || (line->fd >= 0 && !line->is_shaking_hands && !drain(line))) {
+            hang_up(line);
+        }
+        if (is_wanted && line->fd < 0 &&
+            (is_held_up || clock_monotonic_ms() >= line->redial_at_ms)) {
+            dial(line, tls);
+        }
+    }
+    tls_context_release(tls);
+}
+
+/* Goes on with each handshake. True when one of them has more to do at once. */
+static bool shake_hands(struct lines *lines)
+{
+    struct pollfd waiting[CLUSTER_NODES_MAX];
+    size_t count = 0;
+    for (size_t i = 0; i < lines->count; i++) {
+        struct line *line = &lines->items[i];
+        const enum tls_step step =
+            line->is_shaking_hands ? tls_stream_handshake(line->stream) : TLS_DONE;
+        line->is_shaking_hands = step != TLS_DONE;
+        if (step == TLS_FAILED) {
+            hang_up(line);
+        } else if (step != TLS_DONE) {
+            waiting[count++] =
+                (struct pollfd){line->fd, step == TLS_WANTS_READ ? POLLIN : POLLOUT, 0};
+        }
+    }
+    return count > 0 && poll(waiting, count, CONNECT_WAIT_MS) > 0;
+}
+
+/* False: the connection has failed, or has taken a part only. */
+static bool send_frame(const struct line *line)
+{
+    const struct bytes frame = bytes_of(line->target.frame, line->target.frame_size);
+    if (line->stream != NULL) {
+        return line->is_shaking_hands ||
+               tls_stream_write(line->stream, frame) == (ssize_t)frame.size;
+    }
+    const ssize_t sent = send(line->fd, frame.data, frame.size, MSG_NOSIGNAL);
+    return sent == (ssize_t)frame.size || (sent < 0 && errno == EAGAIN);
+}
+
+static void send_frames(struct lines *lines)
+{
+    struct pollfd sockets[CLUSTER_NODES_MAX];
+    for (size_t i = 0; i < lines->count; i++) {
+        sockets[i] = (struct pollfd){lines->items[i].fd, POLLOUT, 0};
+    }
+    (void)poll(sockets, lines->count, CONNECT_WAIT_MS); /* Else the sends say "later". */
+    for (int round = 0; round < HANDSHAKE_ROUNDS && shake_hands(lines); round++) {
+    }
+    for (size_t i = 0; i < lines->count; i++) {
+        if (lines->items[i].fd >= 0 && !send_frame(&lines->items[i])) {
+            hang_up(&lines->items[i]);
+        }
+    }
+}
+
+/* Until the loop goes on, or the thread is to end: then false. */
+static bool speak(struct keepalive *keepalive, struct lines *lines, uint64_t due_ms)
+{
+    refresh(keepalive, lines, true);
+    uint64_t cpu_ms = cpu_clock_ms(keepalive->loop_thread);
+    const uint64_t cpu_end_ms = cpu_ms + keepalive->computing_ms;
+    const uint64_t end_ms = due_ms + KEEPALIVE_CPU_PART * keepalive->computing_ms;
+    uint64_t computed_at_ms = due_ms;
+    bool goes_on = true;
+    while (goes_on && atomic_load(&keepalive->due_ms) == due_ms) {
+        const uint64_t now_ms = clock_monotonic_ms();
+        const uint64_t used_ms = cpu_clock_ms(keepalive->loop_thread);
+        computed_at_ms = used_ms > cpu_ms ? now_ms : computed_at_ms;
+        cpu_ms = used_ms;
+        if (used_ms < cpu_end_ms && now_ms < end_ms &&
+            now_ms < computed_at_ms + KEEPALIVE_BLOCKED_MS) {
+            atomic_store(&keepalive->has_spoken, true);
+            send_frames(lines);
+        }
+        goes_on = sleep_for(keepalive, keepalive->every_ms);
+    }
+    refresh(keepalive, lines, false);
+    return goes_on;
+}
+
+static void *run(void *context)
+{
+    struct keepalive *keepalive = context;
+    const uint64_t grace_ms = 2 * (uint64_t)keepalive->every_ms;
+    struct lines lines = {0};
+    uint64_t refresh_at_ms = 0;
+    for (bool goes_on = true; goes_on;) {
+        if (clock_monotonic_ms() >= refresh_at_ms) {
+            refresh_at_ms = clock_monotonic_ms() + REFRESH_MS;
+            refresh(keepalive, &lines, false);
+        }
+        (void)shake_hands(&lines); /* The next round goes on. */
+        const uint64_t due_ms = atomic_load(&keepalive->due_ms);
+        const uint64_t now_ms = clock_monotonic_ms();
+        if (due_ms <= now_ms && now_ms - due_ms >= grace_ms) {
+            goes_on = speak(keepalive, &lines, due_ms);
+        } else {
+            goes_on = sleep_for(keepalive, grace_ms - (due_ms < now_ms ? now_ms - due_ms : 0));
+        }
+    }
+    free_lines(&lines);
+    return NULL;
+}
+
+struct keepalive *keepalive_new(uint32_t every_ms, uint64_t computing_ms)
+{
+    struct keepalive *keepalive = heap_alloc(sizeof *keepalive);
+    keepalive->every_ms = every_ms;
+    keepalive->computing_ms = computing_ms;
+    keepalive->loop_thread = pthread_self();
+    atomic_store(&keepalive->due_ms, UINT64_MAX);
+    keepalive->stop_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    Q_CHECK(pthread_mutex_init(&keepalive->lock, NULL) == 0);
+    if (keepalive->stop_fd < 0 || thread_start(&keepalive->thread, run, keepalive) != 0) {
+        if (keepalive->stop_fd >= 0) {
+            (void)close(keepalive->stop_fd);
+        }
+        heap_free(keepalive);
+        return NULL;
+    }
+    (void)pthread_setname_np(keepalive->thread, "keepalive"); /* For top and perf. */
+    return keepalive;
+}
+
+void keepalive_free(struct keepalive *keepalive)
+{
+    if (keepalive == NULL) {
+        return;
+    }
+    Q_CHECK(eventfd_write(keepalive->stop_fd, 1) == 0);
+    Q_CHECK(pthread_join(keepalive->thread, NULL) == 0);
+    Q_CHECK(pthread_mutex_destroy(&keepalive->lock) == 0);
+    (void)close(keepalive->stop_fd);
+    tls_context_release(keepalive->tls);
+    heap_free(keepalive);
+}
+
+void keepalive_set_targets(struct keepalive *keepalive,
+                           struct tls_context *tls,
+                           const struct keepalive_target *targets,
+                           size_t count)
+{
+    Q_CHECK(count <= CLUSTER_NODES_MAX);
+    Q_CHECK(pthread_mutex_lock(&keepalive->lock) == 0);
+    memcpy(keepalive->targets, targets, count * sizeof *targets);
+    keepalive->target_count = count;
+    keepalive->has_new_targets = true;
+    struct tls_context *old = keepalive->tls;
+    keepalive->tls = tls_context_share(tls);
+    tls_context_release(old);
+    Q_CHECK(pthread_mutex_unlock(&keepalive->lock) == 0);
+}
+
+void keepalive_expect(struct keepalive *keepalive, uint64_t at_ms)
+{
+    atomic_store_explicit(&keepalive->due_ms, at_ms, memory_order_relaxed);
+}
+
+bool keepalive_has_spoken(struct keepalive *keepalive)
+{
+    return atomic_load_explicit(&keepalive->has_spoken, memory_order_relaxed) &&
+           atomic_exchange(&keepalive->has_spoken, false);
+}

@@ -1,0 +1,296 @@
+#include "net/peer/peer_input.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "base/os/buf.h"
+#include "base/os/clock.h"
+#include "base/os/heap.h"
+#include "base/os/log.h"
+#include "net/peer/peer_link.h"
+#include "wire/frame.h"
+
+#include <stdio.h>
+
+/* Three per peer and a few that the peer has given up but we have not noticed yet. */
+#define CONNECTIONS_MAX ((size_t)4 * CLUSTER_NODES_MAX)
+/* Appends come in runs of megabytes; small reads would cut them into hundreds of calls. */
+#define READ_SIZE ((size_t)256 * 1024)
+
+/* A peer that is refused dials again and again; one line in so long says it well enough. */
+#define LOG_EVERY_MS 5000
+
+struct peer_input {
+    struct listener *listener;
+    struct peer_input_options options;
+    struct peer_input_stats stats;
+    struct list sources; /* Oldest first. */
+    uint64_t opened_count;
+    uint64_t log_at_ms; /* The next refusal from then on is logged. */
+};
+
+/* One incoming connection. */
+struct source {
+    struct peer_input *input;
+    struct peer_carrier carrier;
+    struct list link;
+    struct buf in;       /* Owned. */
+    uint64_t cluster_id; /* These two as its last frame said. */
+    node_id from;
+    bool is_bad;
+    char address[ADDRESS_TEXT_SIZE_MAX];
+};
+
+static void *opened(void *context, struct connection *connection, const char *peer)
+{
+    struct source *source = heap_alloc(sizeof *source);
+    source->input = context;
+    source->carrier.connection = connection;
+    source->carrier.serial = ++source->input->opened_count;
+    list_append(&source->input->sources, &source->link);
+    (void)snprintf(source->address, sizeof source->address, "%s", peer);
+    if (source->input->options.accepted != NULL) {
+        source->input->options.accepted(source->input->options.context);
+    }
+    return source;
+}
+
+static uint8_t *reserve(void *session, size_t size)
+{
+    struct source *source = session;
+    return frame_input_reserve(&source->in, size);
+}
+
+static void drop(struct source *source, uint64_t *counter, const char *reason)
+{
+    source->is_bad = true;
+    (*counter)++;
+    const uint64_t now_ms = clock_monotonic_ms();
+    if (now_ms < source->input->log_at_ms) {
+        return;
+    }
+    source->input->log_at_ms = now_ms + LOG_EVERY_MS;
+    log_event(LOG_WARN, "peer_frame_refused", "from=%s reason=\"%s\"", source->address, reason);
+}
+
+/* False: refused; the connection ends. */
+static bool judge(struct source *source, const struct frame *frame)
+{
+    struct peer_input *input = source->input;
+    const struct peer_input_options *options = &input->options;
+    char reason[200];
+    const node_id self = options->self(options->context);
+    /* Another cluster's numbers mean nothing here, and the node must learn that it dials in. */
+    const bool is_foreign = frame->cluster_id != 0 && options->cluster_id != NULL &&
+                            frame->cluster_id != options->cluster_id(options->context);
+    if (!is_foreign && !frame_is_for(frame, self)) {
+        (void)snprintf(reason, sizeof reason,
+                       "frame of node %u for node %u, but this is node %u; does its address "
+                       "belong to another node now, or have both started with different lists?",
+                       frame->from, frame->to, self);
+        drop(source, &input->stats.wrong_node, reason);
+        return false;
+    }
+    return true;
+}
+
+static void tell_link(struct source *source, const struct frame *frame)
+{
+    const struct peer_input_options *options = &source->input->options;
+    if ((frame->flags & FRAME_SHARES) == 0 || options->link_to_sender == NULL) {
+        return;
+    }
+    struct peer_link *link = options->link_to_sender(options->context, frame);
+    if (link != NULL) {
+        peer_link_note_frame(link, frame, &source->carrier);
+    }
+}
+
+/* The header of the answer says whether this node has a cluster, which, and under what number. */
+static void identify(struct source *source)
+{
+    const struct peer_input_options *options = &source->input->options;
+    const struct frame answer = {
+        .flags = FRAME_IDENTIFY,
+        .cluster_id = options->cluster_id != NULL ? options->cluster_id(options->context) : 0,
+        .from = options->self(options->context)};
+    if (buf_size(&source->carrier.out) == 0) {
+        uint8_t *room = buf_reserve(&source->carrier.out, FRAME_HEADER_SIZE);
+        Q_CHECK(frame_seal(room, FRAME_HEADER_SIZE, &answer) == Q_OK);
+        buf_added(&source->carrier.out, FRAME_HEADER_SIZE);
+        connection_wake(source->carrier.connection);
+    }
+}
+
+static void added(void *session, size_t size)
+{
+    struct source *source = session;
+    struct peer_input *input = source->input;
+    buf_added(&source->in, size);
+    input->stats.bytes += size;
+    frame_input_report(&source->in, 0, input->options.data_arrived, input->options.context);
+    while (!source->is_bad) {
+        struct frame frame;
+        size_t consumed = 0;
+        const int result = frame_parse(buf_bytes(&source->in), &frame, &consumed);
+        if (result == Q_EAGAIN) {
+            break;
+        }
+        if (result != Q_OK) {
+            drop(source, result == Q_ECORRUPT ? &input->stats.corrupt : &input->stats.malformed,
+                 result == Q_ECORRUPT ? "bad checksum" : err_text(result));
+            break;
+        }
+        if (!judge(source, &frame)) {
+            break;
+        }
+        input->stats.messages++;
+        source->cluster_id = frame.cluster_id;
+        source->from = frame.from;
+        if ((frame.flags & FRAME_IDENTIFY) != 0) {
+            identify(source);
+        } else {
+            tell_link(source, &frame);
+            input->options.receive(input->options.context, &frame);
+        }
+        buf_trim(&source->in, consumed);
+    }
+    frame_input_recycle(&source->in);
+}
+
+static struct buf *output(void *session)
+{
+    struct source *source = session;
+    return &source->carrier.out;
+}
+
+static bool never(void *session)
+{
+    (void)session;
+    return false;
+}
+
+static void no_resume(void *session)
+{
+    (void)session;
+}
+
+static bool wants_close(void *session)
+{
+    const struct source *source = session;
+    return source->is_bad;
+}
+
+static void closed(void *session)
+{
+    struct source *source = session;
+    list_remove(&source->link);
+    buf_deinit(&source->in);
+    peer_carrier_deinit(&source->carrier);
+    heap_free(source);
+}
+
+int peer_input_new(struct loop *loop,
+                   const struct peer_input_options *options,
+                   struct peer_input **out_input,
+                   char *error,
+                   size_t error_size)
+{
+    struct peer_input *input = heap_alloc(sizeof *input);
+    input->options = *options;
+    list_init(&input->sources);
+    struct listener_options listener_options = {
+        .address = options->address,
+        .awaits_address = options->awaits_address,
+        .limits = connection_limits_default(),
+        .tls = options->tls,
+        .tls_role = TLS_ACCEPT_NODE,
+        .owner =
+            {
+                .context = input,
+                .opened = opened,
+                .reserve = reserve,
+                .added = added,
+                .output = output,
+                .is_full = never,
+                .resume = no_resume,
+                .wants_close = wants_close,
+                .is_mid_command = never,
+                .is_busy = never,
+                .closed = closed,
+            },
+    };
+    listener_options.limits.connections_max = CONNECTIONS_MAX;
+    listener_options.limits.read_size = READ_SIZE;
+    /* A link bounds what it returns, and input must not wait for that. */
+    listener_options.limits.output_stop = SIZE_MAX;
+    /* The link finds out when its returned frames are stuck. */
+    listener_options.limits.stall_ms = UINT32_MAX;
+    /* After a failed write, the peer's last frames are still read. */
+    listener_options.limits.finishes_at_eof = true;
+    listener_options.limits.keepalive_s = 10;
+    const int result = listener_new(loop, &listener_options, &input->listener, error, error_size);
+    if (result != Q_OK) {
+        heap_free(input);
+        return result;
+    }
+    *out_input = input;
+    return Q_OK;
+}
+
+void peer_input_close(struct peer_input *input)
+{
+    if (input != NULL) {
+        listener_close(input->listener);
+        input->listener = NULL;
+    }
+}
+
+void peer_input_free(struct peer_input *input)
+{
+    heap_free(input);
+}
+
+void peer_input_send_back(struct peer_input *input, const struct frame *frame)
+{
+    const size_t size = FRAME_HEADER_SIZE + frame->body.size;
+    Q_CHECK(size <= PEER_BACK_SIZE_MAX);
+    for (struct list *at = input->sources.previous; at != &input->sources; at = at->previous) {
+        struct source *source = LIST_ITEM(at, struct source, link);
+        if (source->from != frame->to || source->cluster_id != frame->cluster_id) {
+            continue;
+        }
+        struct buf *out = &source->carrier.out;
+        if (buf_size(out) < PEER_BACK_SIZE_MAX) {
+            uint8_t *room = buf_reserve(out, size);
+            memcpy(room + FRAME_HEADER_SIZE, frame->body.data, frame->body.size);
+            Q_CHECK(frame_seal(room, size, frame) == Q_OK);
+            buf_added(out, size);
+            connection_wake(source->carrier.connection);
+        }
+    }
+}
+
+bool peer_input_is_connected(const struct peer_input *input, node_id peer)
+{
+    for (struct list *at = input->sources.next; at != &input->sources; at = at->next) {
+        if (LIST_ITEM(at, struct source, link)->from == peer) {
+            return true;
+        }
+    }
+    return false;
+}
+
+uint16_t peer_input_port(const struct peer_input *input)
+{
+    return listener_port(input->listener);
+}
+
+struct peer_input_stats peer_input_stats(const struct peer_input *input)
+{
+    return input->stats;
+}
+
+struct listener_stats peer_input_listener_stats(const struct peer_input *input)
+{
+    return input->listener != NULL ? listener_stats(input->listener) : (struct listener_stats){0};
+}

@@ -1,0 +1,752 @@
+#include "net/peer/peer_link.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "base/os/clock.h"
+#include "base/os/heap.h"
+#include "base/os/log.h"
+#include "net/listener/connection.h"
+#include "net/peer/dialer.h"
+#include "wire/duplex.h"
+
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#define BACKOFF_FIRST_MS      50
+#define BACKOFF_MAX_MS        500
+#define UNACKNOWLEDGED_MAX_MS 3000
+/* An empty node on a loopback address waits only 250 ms for its cluster to dial. These are the
+ * pause between failed dials of such an address, and the longest pause after a short connection. */
+#define BACKOFF_LOOPBACK_MS     50
+#define BACKOFF_LOOPBACK_MAX_MS 100
+/* While dialling fails, a new reason is logged at most this often. */
+#define REASON_EVERY_MS 5000
+/* A connection that ends sooner was refused by the peer (another cluster, a wrong list): dialling
+ * it anew at once, and saying so each time, would only make noise. */
+#define SHORT_LIFE_MS 1000
+/* A queue that grew past this is given back when empty. */
+#define KEEP_SIZE ((size_t)16 * 1024 * 1024)
+/* A larger queue is moved to the peer's connection, so that it is not in memory twice. */
+#define COPY_SIZE_MAX ((size_t)512 * 1024)
+/* Of the queue, what is encrypted for one write. With TLS headers it fits a 256 KiB buffer. */
+#define SEAL_SIZE ((size_t)240 * 1024)
+/* Of one read: while the peer may return frames, and otherwise. */
+#define READ_SIZE       ((size_t)64 * 1024)
+#define SMALL_READ_SIZE ((size_t)4 * 1024)
+
+enum link_state { LINK_WAITING, LINK_DIALLING, LINK_HANDSHAKING, LINK_CONNECTED, LINK_BREAKING };
+
+struct peer_link {
+    uv_tcp_t socket; /* Open in HANDSHAKING, CONNECTED and BREAKING. */
+    uv_timer_t timer;
+    struct dialer *dialer; /* Owned until it is closing. */
+    uv_write_t write;
+    struct loop_work work;
+    struct loop *loop;
+    struct peer_link_options options;
+    enum link_state state;
+    struct buf queue;   /* Owned. Sealed frames, and at its end maybe one being made. */
+    struct buf writing; /* Owned. What uv_write has in hand while is_writing. */
+    size_t message_at;  /* Size of `queue` when the current message began. */
+    bool is_control;
+    bool is_writing;
+    bool in_message;
+    bool is_closing;
+    bool timer_is_open;
+    uint32_t backoff_ms;
+    uint32_t failures;    /* Dials in a row without success: only the first is logged. */
+    uint32_t short_lives; /* Connections in a row that ended at once; likewise. */
+    uint64_t connected_at_ms;
+    char reason[DIALER_REASON_SIZE]; /* Of the failure that was logged last. */
+    uint64_t reason_at_ms;
+    struct peer_link_stats stats;
+    struct duplex duplex;
+    struct peer_carrier *carrier; /* Borrowed; NULL = none. Written to only while CONNECTED. */
+    struct buf input;             /* Owned. Reading also tells when the peer hangs up. */
+    bool ignores_input; /* Of this connection: it has brought something other than such frames. */
+    struct tls_channel *tls; /* Owned; NULL = this connection is plain. */
+    struct buf ciphertext;   /* Owned. Room for one read. */
+    bool has_answered;       /* In this handshake. */
+    bool was_turned_down;    /* The last handshake failed: another address may be the right one. */
+    bool tries_plain;        /* At the next dial. */
+};
+
+static void dial_later(struct peer_link *link);
+
+static void release(struct peer_link *link)
+{
+    if (link->is_closing && link->state == LINK_WAITING && !link->timer_is_open) {
+        buf_deinit(&link->queue);
+        buf_deinit(&link->writing);
+        buf_deinit(&link->input);
+        buf_deinit(&link->ciphertext);
+        heap_free(link);
+    }
+}
+
+static void socket_closed(uv_handle_t *handle)
+{
+    struct peer_link *link = handle->data;
+    link->state = LINK_WAITING;
+    link->is_writing = false;
+    buf_clear(&link->writing);
+    tls_channel_free(link->tls);
+    link->tls = NULL;
+    if (link->is_closing) {
+        release(link);
+    } else {
+        dial_later(link);
+    }
+}
+
+static void note_life(struct peer_link *link)
+{
+    if (clock_monotonic_ms() - link->connected_at_ms < SHORT_LIFE_MS) {
+        link->short_lives++;
+    } else {
+        link->short_lives = 0;
+        link->backoff_ms = BACKOFF_FIRST_MS;
+    }
+}
+
+static void note_failure(struct peer_link *link, const char *reason)
+{
+    const uint64_t now_ms = clock_monotonic_ms();
+    const bool is_news =
+        strcmp(reason, link->reason) != 0 && now_ms >= link->reason_at_ms + REASON_EVERY_MS;
+    if ((link->failures++ == 0 || is_news) && !link->is_control) {
+        (void)snprintf(link->reason, sizeof link->reason, "%s", reason);
+        link->reason_at_ms = now_ms;
+        log_event(LOG_WARN, "peer_unreachable", "peer=%u address=\"%s:%u\" reason=\"%s\"",
+                  link->options.peer, link->options.address.host, link->options.address.port,
+                  reason);
+    }
+}
+
+static void give_up_handshake(struct peer_link *link, const char *reason)
+{
+    if (!link->is_closing) {
+        char text[DIALER_REASON_SIZE];
+        (void)snprintf(text, sizeof text, "TLS: %s", reason);
+        if (!link->tries_plain) {
+            note_failure(link, text);
+            link->was_turned_down = true;
+        }
+        (void)uv_timer_stop(&link->timer);
+    }
+    link->state = LINK_BREAKING;
+    loop_unmark(&link->work);
+    uv_close((uv_handle_t *)&link->socket, socket_closed);
+}
+
+/* Goes back to the link's own connection. `closes`: the carrier's connection ends too. */
+static void leave_carrier(struct peer_link *link, bool closes)
+{
+    struct peer_carrier *carrier = link->carrier;
+    link->carrier = NULL;
+    duplex_reset(&link->duplex);
+    if (carrier != NULL) {
+        carrier->link = NULL;
+        if (closes) {
+            connection_close(carrier->connection);
+        }
+    }
+}
+
+static size_t carrier_queue_size(const struct peer_link *link)
+{
+    return link->carrier != NULL ? buf_size(&link->carrier->out) : 0;
+}
+
+static void log_loss(const struct peer_link *link, const char *reason)
+{
+    if (!link->is_closing && link->short_lives == 0 && !link->is_control) {
+        log_event(LOG_WARN, "peer_lost", "peer=%u address=\"%s:%u\" reason=\"%s\"",
+                  link->options.peer, link->options.address.host, link->options.address.port,
+                  reason);
+    }
+}
+
+/* The connection is over. */
+static void break_off(struct peer_link *link, const char *reason)
+{
+    if (link->state == LINK_HANDSHAKING) {
+        give_up_handshake(link, reason);
+    }
+    if (link->state != LINK_CONNECTED) {
+        return;
+    }
+    log_loss(link, reason);
+    note_life(link);
+    link->state = LINK_BREAKING;
+    duplex_reset(&link->duplex);
+    /* A carrier with queued frames is closed by become_connected. Until then it shows that a peer
+     * whose proxy refuses connections is still running. */
+    if (carrier_queue_size(link) == 0) {
+        leave_carrier(link, false);
+    }
+    loop_unmark(&link->work);
+    uv_close((uv_handle_t *)&link->socket, socket_closed);
+    if (!link->in_message) {
+        buf_clear(&link->queue);
+    }
+    if (!link->is_closing) {
+        link->options.changed(link->options.context, link->options.peer, false);
+    }
+}
+
+static void break_with_error(struct peer_link *link, int error)
+{
+    link->stats.timeouts += error == UV_ETIMEDOUT;
+    break_off(link, error == UV_EOF ? "closed by the peer" : uv_strerror(error));
+}
+
+/* After a hang-up the peer's last frames may still be unread. Reading finds the end behind them. */
+static void fail_write(struct peer_link *link, int error)
+{
+    if (link->state != LINK_CONNECTED || (error != UV_EPIPE && error != UV_ECONNRESET)) {
+        break_with_error(link, error);
+    }
+}
+
+/* The loop's own clock costs no call for each frame. */
+static uint64_t turn_ms(const struct peer_link *link)
+{
+    return uv_now(loop_uv(link->loop));
+}
+
+static bool shares(const struct peer_link *link)
+{
+    return link->options.shares != NULL && link->options.shares(link->options.context);
+}
+
+static bool gets_returned_frames(const struct peer_link *link)
+{
+    const struct peer_link_options *options = &link->options;
+    return options->peer < LINK_NONMEMBER_FIRST &&
+           options->self(options->context) < options->peer && shares(link);
+}
+
+static size_t read_size(const struct peer_link *link)
+{
+    return gets_returned_frames(link) ? READ_SIZE : SMALL_READ_SIZE;
+}
+
+static void reserve(uv_handle_t *handle, size_t suggested, uv_buf_t *out)
+{
+    (void)suggested;
+    struct peer_link *link = handle->data;
+    const size_t size = read_size(link);
+    uint8_t *room = link->tls != NULL ? buf_reserve(&link->ciphertext, size)
+                                      : frame_input_reserve(&link->input, size);
+    *out = uv_buf_init((char *)room, (unsigned)size);
+}
+
+static void take_frame(struct peer_link *link, const struct frame *frame)
+{
+    if (duplex_accept_returned(&link->duplex, link->is_control, frame, turn_ms(link))) {
+        link->options.receive(link->options.context, frame);
+    }
+}
+
+/* False: the input is not a frame of the peer for this node. */
+static bool take_frames(struct peer_link *link)
+{
+    const struct peer_link_options *options = &link->options;
+    while (link->state == LINK_CONNECTED) {
+        struct frame frame;
+        size_t size = 0;
+        const int result = frame_parse(buf_bytes(&link->input), &frame, &size);
+        if (result == Q_EAGAIN) {
+            return frame_announced_size(buf_bytes(&link->input)) <= PEER_BACK_SIZE_MAX ||
+                   gets_returned_frames(link);
+        }
+        if (result != Q_OK || options->receive == NULL || frame.from != options->peer ||
+            !frame_is_for(&frame, options->self(options->context))) {
+            return false;
+        }
+        take_frame(link, &frame);
+        buf_trim(&link->input, size);
+    }
+    return true;
+}
+
+static void take_input(struct peer_link *link, size_t size)
+{
+    if (size == 0) {
+        return;
+    }
+    if (!link->ignores_input) {
+        buf_added(&link->input, size);
+        frame_input_report(&link->input, FRAME_SHARES, link->options.data_arrived,
+                           link->options.context);
+        link->ignores_input = !take_frames(link);
+    }
+    if (link->ignores_input) {
+        buf_clear(&link->input);
+        if (gets_returned_frames(link)) {
+            break_off(link, "it has sent a damaged frame, or something else");
+        }
+    }
+    frame_input_recycle(&link->input);
+}
+
+static void on_written(uv_write_t *request, int status)
+{
+    struct peer_link *link = request->data;
+    link->is_writing = false;
+    buf_recycle(&link->writing, KEEP_SIZE);
+    if (status != 0) {
+        fail_write(link, status);
+    } else if (!link->is_closing) {
+        loop_mark(link->loop, LOOP_PEERS, &link->work);
+    }
+}
+
+/* Leaves `output` empty: what the socket does not take now is handed to uv_write. */
+static void write_all(struct peer_link *link, struct buf *output)
+{
+    const struct bytes all = buf_bytes(output);
+    if (link->is_writing || all.size == 0) {
+        return;
+    }
+    /* uv_buf_t has no const; writing only reads. */
+    uv_buf_t piece = {.base = (char *)(uintptr_t)all.data, .len = all.size};
+    const int written = uv_try_write((uv_stream_t *)&link->socket, &piece, 1);
+    if (written < 0 && written != UV_EAGAIN) {
+        buf_clear(output);
+        fail_write(link, written);
+        return;
+    }
+    buf_trim(output, written > 0 ? (size_t)written : 0);
+    if (buf_size(output) == 0) {
+        return;
+    }
+    const struct buf spare = link->writing;
+    link->writing = *output;
+    *output = spare;
+    const struct bytes rest = buf_bytes(&link->writing);
+    piece = (uv_buf_t){.base = (char *)(uintptr_t)rest.data, .len = rest.size};
+    link->is_writing = true;
+    link->write.data = link;
+    const int result = uv_write(&link->write, (uv_stream_t *)&link->socket, &piece, 1, on_written);
+    if (result != 0) {
+        break_off(link, uv_strerror(result));
+    }
+}
+
+static void flush_tls(struct peer_link *link)
+{
+    if (!tls_channel_revalidate(link->tls, link->options.tls)) {
+        break_off(link, "its CA is no longer trusted");
+        return;
+    }
+    do {
+        if (!tls_channel_seal(link->tls, &link->queue, SEAL_SIZE)) {
+            break_off(link, tls_stream_error(link->tls->stream));
+            return;
+        }
+        write_all(link, &link->tls->out);
+    } while (link->state == LINK_CONNECTED && !link->is_writing && buf_size(&link->queue) > 0);
+}
+
+static void return_queue(struct peer_link *link)
+{
+    struct peer_carrier *carrier = link->carrier;
+    Q_CHECK(carrier != NULL);
+    link->stats.returned_bytes += buf_size(&link->queue);
+    if (buf_size(&carrier->out) == 0 && buf_size(&link->queue) > COPY_SIZE_MAX) {
+        buf_deinit(&carrier->out);
+        carrier->out = link->queue;
+        link->queue = (struct buf){0};
+    } else {
+        buf_append(&carrier->out, buf_bytes(&link->queue));
+        buf_clear(&link->queue);
+    }
+    connection_write_now(carrier->connection);
+}
+
+static void flush(struct loop_work *work)
+{
+    struct peer_link *link = LIST_ITEM(work, struct peer_link, work);
+    if ((link->state != LINK_CONNECTED && link->state != LINK_HANDSHAKING) || link->is_writing) {
+        return;
+    }
+    Q_CHECK(!link->in_message);
+    const size_t size = buf_size(&link->queue);
+    if (size > 0 && duplex_choose(&link->duplex, link->is_control, size, turn_ms(link))) {
+        return_queue(link);
+    }
+    if (link->tls != NULL) {
+        flush_tls(link);
+    } else {
+        write_all(link, &link->queue);
+    }
+    if (buf_size(&link->queue) == 0) {
+        buf_recycle(&link->queue, KEEP_SIZE);
+    }
+}
+
+static void become_connected(struct peer_link *link)
+{
+    /* A backlog must not arrive among new frames. What the kernel or TLS has taken still may. */
+    leave_carrier(link, carrier_queue_size(link) > 0);
+    link->state = LINK_CONNECTED;
+    link->connected_at_ms = clock_monotonic_ms();
+    link->failures = 0;
+    link->was_turned_down = false;
+    buf_deinit(&link->input);
+    link->ignores_input = false;
+    link->stats.connects++;
+    if (link->short_lives == 0 && !link->is_control) {
+        log_event(LOG_INFO, "peer_connected", "peer=%u address=\"%s:%u\" tls=%d",
+                  link->options.peer, link->options.address.host, link->options.address.port,
+                  link->tls != NULL);
+    }
+    link->options.changed(link->options.context, link->options.peer, true);
+}
+
+static void take_ciphertext(struct peer_link *link, struct bytes ciphertext)
+{
+    struct tls_stream *stream = link->tls->stream;
+    if (!tls_channel_feed(link->tls, ciphertext)) {
+        write_all(link, &link->tls->out); /* The alert tells the peer why. */
+        break_off(link, tls_stream_error(stream));
+        return;
+    }
+    loop_mark(link->loop, LOOP_PEERS, &link->work);
+    if (link->state == LINK_HANDSHAKING && link->tls->is_established) {
+        (void)uv_timer_stop(&link->timer);
+        become_connected(link);
+    }
+    for (bool has_more = true; has_more && link->state == LINK_CONNECTED;) {
+        const size_t room = read_size(link);
+        const ssize_t size = tls_stream_read(stream, frame_input_reserve(&link->input, room), room);
+        has_more = size == (ssize_t)room;
+        take_input(link, size > 0 ? (size_t)size : 0);
+    }
+    if (tls_stream_has_ended(stream)) {
+        break_off(link, tls_stream_error(stream));
+    }
+}
+
+static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *room)
+{
+    struct peer_link *link = stream->data;
+    if (size < 0 && link->state == LINK_HANDSHAKING && !link->has_answered) {
+        link->tries_plain = link->options.tls->allows_plain;
+        break_off(link, "it hung up without an answer; does it run without TLS?");
+    } else if (size < 0) {
+        break_with_error(link, (int)size);
+    } else if (link->tls == NULL) {
+        take_input(link, (size_t)size);
+    } else if (size > 0) {
+        link->has_answered = true;
+        take_ciphertext(link, bytes_of(room->base, (size_t)size));
+    }
+}
+
+static void handshake_timed_out(uv_timer_t *timer)
+{
+    break_off(timer->data, "the handshake took too long");
+}
+
+static void begin_handshake(struct peer_link *link)
+{
+    link->state = LINK_HANDSHAKING;
+    link->has_answered = false;
+    link->tls = tls_channel_new(link->options.tls, TLS_DIAL_NODE, link->options.address.host);
+    (void)uv_timer_start(&link->timer, handshake_timed_out, TLS_HANDSHAKE_MS, 0);
+    take_ciphertext(link, bytes_of_text(""));
+}
+
+static void on_dial_failed(void *context, const char *reason, bool is_refused)
+{
+    struct peer_link *link = context;
+    note_failure(link, reason);
+    link->tries_plain = false;
+    link->was_turned_down = false;
+    link->state = LINK_WAITING;
+    dial_later(link);
+    if (is_refused && link->options.refused != NULL) {
+        link->options.refused(link->options.context, link->options.peer);
+    }
+}
+
+/* These fail only on a socket that is dead already; reading it will tell. */
+static void set_socket_options(int fd)
+{
+    const unsigned is_on = 1;
+    const unsigned timeout_ms = UNACKNOWLEDGED_MAX_MS;
+    const unsigned system_default = 0;
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &is_on, sizeof is_on);
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout_ms, sizeof timeout_ms);
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &system_default, sizeof system_default);
+}
+
+static void on_dialled(void *context, int fd)
+{
+    struct peer_link *link = context;
+    Q_CHECK(uv_tcp_init(loop_uv(link->loop), &link->socket) == 0);
+    link->socket.data = link;
+    const bool is_open = uv_tcp_open(&link->socket, fd) == 0;
+    if (!is_open) {
+        (void)close(fd);
+    }
+    if (!is_open || uv_read_start((uv_stream_t *)&link->socket, reserve, on_read) != 0) {
+        link->state = LINK_BREAKING;
+        uv_close((uv_handle_t *)&link->socket, socket_closed);
+        return;
+    }
+    set_socket_options(fd);
+    buf_clear(&link->queue);
+    const bool is_plain = link->options.tls == NULL || link->tries_plain;
+    link->tries_plain = false;
+    if (is_plain) {
+        become_connected(link);
+    } else {
+        begin_handshake(link);
+    }
+}
+
+/* Frames of a node without a number are for whoever is there, so a wrong node takes them. */
+static bool is_in_doubt(void *context)
+{
+    const struct peer_link *link = context;
+    return link->options.self(link->options.context) == NODE_NONE;
+}
+
+static void on_moved(void *context)
+{
+    break_off(context, "its name has another address now");
+}
+
+static void dial(uv_timer_t *timer)
+{
+    struct peer_link *link = timer->data;
+    link->state = LINK_DIALLING;
+    dialer_start(link->dialer, link->short_lives > 0 || link->was_turned_down);
+}
+
+static void dial_later(struct peer_link *link)
+{
+    if (link->tries_plain) {
+        (void)uv_timer_start(&link->timer, dial, 0, 0);
+        return;
+    }
+    const bool is_loopback = address_names_loopback(link->options.address.host);
+    const bool awaits_local_start = is_loopback && link->failures > 0 && !link->was_turned_down;
+    const uint32_t wait_ms = awaits_local_start ? BACKOFF_LOOPBACK_MS : link->backoff_ms;
+    const uint32_t max_ms = is_loopback ? BACKOFF_LOOPBACK_MAX_MS : BACKOFF_MAX_MS;
+    link->backoff_ms = wait_ms * 2 < max_ms ? wait_ms * 2 : max_ms;
+    link->stats.pause_ms = wait_ms;
+    /* Jitter keeps nodes that lost each other at the same moment from dialling in step. */
+    const uint32_t jitter_ms = (uint32_t)(clock_monotonic_us() % (wait_ms / 4 + 1));
+    (void)uv_timer_start(&link->timer, dial, wait_ms - jitter_ms, 0);
+}
+
+struct peer_link *peer_link_new(struct loop *loop, const struct peer_link_options *options)
+{
+    struct peer_link *link = heap_alloc(sizeof *link);
+    link->loop = loop;
+    link->options = *options;
+    if (link->options.queue_size_max == 0) {
+        link->options.queue_size_max = PEER_QUEUE_SIZE_MAX;
+    }
+    link->backoff_ms = BACKOFF_FIRST_MS;
+    /* The peer may still repeat a number of this link's predecessor. */
+    link->duplex.stamped = (uint16_t)clock_monotonic_us();
+    const struct dialer_owner owner = {.context = link,
+                                       .connected = on_dialled,
+                                       .failed = on_dial_failed,
+                                       .is_in_doubt = is_in_doubt,
+                                       .moved = on_moved};
+    link->is_control = options->control_address != NULL;
+    link->dialer =
+        dialer_new(loop, link->is_control ? options->control_address : &options->address, &owner);
+    loop_work_init(&link->work, flush);
+    (void)uv_timer_init(loop_uv(loop), &link->timer);
+    link->timer.data = link;
+    link->timer_is_open = true;
+    (void)uv_timer_start(&link->timer, dial, 0, 0);
+    return link;
+}
+
+static void timer_closed(uv_handle_t *handle)
+{
+    struct peer_link *link = handle->data;
+    link->timer_is_open = false;
+    release(link);
+}
+
+void peer_link_close(struct peer_link *link)
+{
+    if (link == NULL || link->is_closing) {
+        return;
+    }
+    link->is_closing = true;
+    loop_unmark(&link->work);
+    uv_close((uv_handle_t *)&link->timer, timer_closed);
+    dialer_close(link->dialer);
+    leave_carrier(link, carrier_queue_size(link) > 0);
+    if (link->state == LINK_DIALLING) {
+        link->state = LINK_WAITING;
+    } else {
+        break_off(link, "shutting down");
+    }
+}
+
+void peer_link_redial(struct peer_link *link)
+{
+    /* Not after a connection that was closed: two nodes that reject each other would spin. */
+    if (link->failures == 0 || link->was_turned_down || link->is_closing) {
+        return;
+    }
+    link->backoff_ms = BACKOFF_FIRST_MS; /* A dial that is under way may have come too early. */
+    if (link->state == LINK_WAITING) {
+        (void)uv_timer_start(&link->timer, dial, 0, 0);
+    }
+}
+
+void peer_link_reset(struct peer_link *link)
+{
+    if (link->state == LINK_CONNECTED) {
+        leave_carrier(link, duplex_has_returned_frames(&link->duplex));
+        break_off(link, "the peer does not answer over this connection");
+    }
+}
+
+struct buf *peer_link_begin(struct peer_link *link)
+{
+    Q_CHECK(!link->in_message);
+    if (link->state != LINK_CONNECTED || link->is_closing) {
+        return NULL;
+    }
+    if (buf_size(&link->queue) + buf_size(&link->writing) + carrier_queue_size(link) >=
+        link->options.queue_size_max) {
+        link->stats.dropped++;
+        return NULL;
+    }
+    link->in_message = true;
+    link->message_at = buf_size(&link->queue);
+    (void)buf_reserve(&link->queue, FRAME_HEADER_SIZE);
+    buf_added(&link->queue, FRAME_HEADER_SIZE);
+    return &link->queue;
+}
+
+void peer_link_end(struct peer_link *link)
+{
+    Q_CHECK(link->in_message);
+    link->in_message = false;
+    const size_t size = buf_size(&link->queue) - link->message_at;
+    const node_id self = link->options.self(link->options.context);
+    const bool knows_peer = self != NODE_NONE && link->options.peer < LINK_NONMEMBER_FIRST;
+    struct frame frame = {
+        .flags = link->is_control ? FRAME_CONTROL : 0,
+        .cluster_id = link->options.cluster_id(link->options.context),
+        .from = self,
+        .to = knows_peer ? link->options.peer : NODE_NONE,
+    };
+    if (knows_peer && size <= FRAME_SIZE_MAX && shares(link)) {
+        duplex_stamp(&link->duplex, &frame);
+    }
+    uint8_t *start = link->queue.data + link->queue.start + link->message_at;
+    if (frame_seal(start, size, &frame) != Q_OK) {
+        log_event(LOG_ERROR, "peer_message_too_big", "peer=%u bytes=%zu", link->options.peer, size);
+        buf_chop_to(&link->queue, link->message_at);
+        return;
+    }
+    link->stats.messages++;
+    link->stats.bytes += size;
+    loop_mark(link->loop, LOOP_PEERS, &link->work);
+}
+
+/* The owner learns of lost data frames as of a break. The link's own connection stays open: a peer
+ * that has no connection from this node and cannot dial it concludes that it has exited. */
+static void lose_carrier(struct peer_link *link, bool closes)
+{
+    const bool loses_data = !link->is_control && duplex_has_returned_frames(&link->duplex);
+    const bool has_timed_out = connection_has_timed_out(link->carrier->connection);
+    leave_carrier(link, closes);
+    if (!loses_data) {
+        return;
+    }
+    Q_CHECK(!link->in_message);
+    link->stats.timeouts += has_timed_out;
+    log_loss(link, "the peer's own connection has ended");
+    /* No queued frame is partly sent: frames are returned only after all were acknowledged. */
+    buf_clear(&link->queue);
+    link->options.changed(link->options.context, link->options.peer, false);
+    if (link->state == LINK_CONNECTED) {
+        link->options.changed(link->options.context, link->options.peer, true);
+    }
+}
+
+void peer_link_note_frame(struct peer_link *link,
+                          const struct frame *frame,
+                          struct peer_carrier *carrier)
+{
+    /* A connection serves one link. Breaking another could close it while its input is read. */
+    if (carrier->link != NULL && carrier->link != link) {
+        return;
+    }
+    if (link->carrier != NULL && link->carrier->serial < carrier->serial) {
+        /* The peer has given that connection up. */
+        lose_carrier(link, duplex_has_returned_frames(&link->duplex));
+    }
+    if (link->state != LINK_CONNECTED || frame->to == NODE_NONE) {
+        return;
+    }
+    if (frame->from < frame->to && link->carrier != carrier) {
+        const bool keeps_tls = link->tls == NULL || connection_is_encrypted(carrier->connection);
+        if (link->carrier != NULL || !keeps_tls) {
+            return;
+        }
+        link->carrier = carrier;
+        carrier->link = link;
+        set_socket_options(connection_descriptor(carrier->connection));
+    }
+    const bool is_stalled =
+        link->is_control && duplex_detect_stall(&link->duplex, frame, carrier->serial);
+    duplex_note(&link->duplex, frame, turn_ms(link));
+    if (is_stalled) {
+        break_off(link, "returned frames do not arrive");
+    }
+}
+
+void peer_carrier_deinit(struct peer_carrier *carrier)
+{
+    if (carrier->link != NULL) {
+        lose_carrier(carrier->link, false);
+    }
+    buf_deinit(&carrier->out);
+}
+
+bool peer_link_is_connected(const struct peer_link *link)
+{
+    return link->state == LINK_CONNECTED;
+}
+
+bool peer_link_remote(const struct peer_link *link, struct sockaddr_storage *out_address)
+{
+    int size = (int)sizeof *out_address;
+    return link->state == LINK_CONNECTED &&
+           uv_tcp_getpeername(&link->socket, (struct sockaddr *)out_address, &size) == 0;
+}
+
+const char *peer_link_tls_host(const struct peer_link *link)
+{
+    return link->tls != NULL ? link->options.address.host : "";
+}
+
+struct peer_link_stats peer_link_stats(const struct peer_link *link)
+{
+    return link->stats;
+}
+
+const struct peer_link_options *peer_link_options(const struct peer_link *link)
+{
+    return &link->options;
+}

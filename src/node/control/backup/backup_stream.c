@@ -1,0 +1,452 @@
+/* The records of a cut, in the order of hash slots.
+ *
+ * Keys are stored by slot and hash, elements of lists in a space of their own: one iterator goes
+ * over the keys, and each list has one for its elements. A value is copied in pieces while the
+ * iterator stands on it.
+ */
+#include "base/check.h"
+#include "base/err.h"
+#include "base/os/heap.h"
+#include "core/hlc/hlc.h"
+#include "db/machine/versions.h"
+#include "db/types/dump.h"
+#include "db/types/string/chunks.h"
+#include "node/control/backup/backup_private.h"
+#include "node/leaderless/time/time_lead.h"
+
+/* What a new iterator costs a slice: it reads a block of each level. */
+#define SEEK_BYTES ((size_t)4096)
+
+/* What is left of the present slice. */
+struct budget {
+    size_t bytes;
+    size_t keys;
+};
+
+static void spend(struct budget *budget, size_t bytes)
+{
+    budget->bytes -= bytes < budget->bytes ? bytes : budget->bytes;
+}
+
+static struct engine_iterator *iterate(const struct cut_stream *stream,
+                                       const struct storage_key *from,
+                                       const struct storage_key *to)
+{
+    return stream->engine->ops->iterator_new(stream->engine, NULL, storage_key_bytes(from),
+                                             storage_key_bytes(to));
+}
+
+static void key_at(struct storage_key *out, group_id group, uint64_t place)
+{
+    if (place < KEY_PLACE_END) {
+        storage_key_at_place(out, group, place);
+    } else {
+        storage_key_space(out, group, SPACE_ELEMENT);
+    }
+}
+
+static void open_ranges(struct cut_stream *stream)
+{
+    const struct place_range *ranges = stream->ranges;
+    size_t end = stream->range_at + 1;
+    while (end < stream->range_count && ranges[end].from == ranges[end - 1].to) {
+        end++;
+    }
+    struct storage_key from;
+    struct storage_key to;
+    key_at(&from, stream->group, ranges[stream->range_at].from);
+    key_at(&to, stream->group, ranges[end - 1].to);
+    stream->keys = iterate(stream, &from, &to);
+    stream->range_end = end;
+}
+
+void cut_stream_begin(struct cut_stream *stream, uint32_t slot_from, uint32_t slot_to)
+{
+    const struct place_range range = {.from = (uint64_t)slot_from << KEY_PLACE_HASH_BITS,
+                                      .to = (uint64_t)slot_to << KEY_PLACE_HASH_BITS};
+    cut_stream_begin_ranges(stream, &range, 1);
+}
+
+void cut_stream_begin_ranges(struct cut_stream *stream,
+                             const struct place_range *ranges,
+                             size_t count)
+{
+    Q_CHECK(count > 0 && ranges[count - 1].to <= KEY_PLACE_END);
+    stream->ranges = memcpy(heap_alloc_raw(count * sizeof *ranges), ranges, count * sizeof *ranges);
+    stream->range_count = count;
+}
+
+void cut_stream_end(struct cut_stream *stream)
+{
+    heap_free(stream->ranges);
+    stream->ranges = NULL;
+    collection_reader_free(stream->tree);
+    stream->tree = NULL;
+    buf_deinit(&stream->scratch);
+    if (stream->elements != NULL) {
+        stream->engine->ops->iterator_free(stream->elements);
+    }
+    if (stream->keys != NULL) {
+        stream->engine->ops->iterator_free(stream->keys);
+    }
+    stream->elements = NULL;
+    stream->keys = NULL;
+}
+
+/* ---- sums ---- */
+
+static void end_slot(struct cut_stream *stream, struct buf *out)
+{
+    if (stream->content == CUT_SLOTS && stream->slot.keys > 0) {
+        struct writer w = writer_of(buf_reserve(out, RECORD_SLOT_SIZE), RECORD_SLOT_SIZE);
+        record_write_slot(&w, &stream->slot);
+        Q_CHECK(!w.failed);
+        buf_added(out, writer_size(&w));
+    }
+}
+
+static void end_key(struct cut_stream *stream)
+{
+    stream->slot.keys++;
+    stream->slot.size += stream->key_size;
+    stream->slot.digest += stream->key_digest;
+    stream->total_keys++;
+    stream->total_digest += stream->key_digest;
+}
+
+static void end_run(struct cut_stream *stream, struct buf *out)
+{
+    end_slot(stream, out);
+    const struct record end = {.keys = stream->total_keys, .digest = stream->total_digest};
+    struct writer w = writer_of(buf_reserve(out, RECORD_END_SIZE), RECORD_END_SIZE);
+    record_write_end(&w, &end);
+    Q_CHECK(!w.failed);
+    buf_added(out, writer_size(&w));
+    stream->is_over = true;
+}
+
+/* Ends the ranges of the iterator that lie before `place`. */
+static void end_ranges(struct cut_stream *stream, uint64_t place, struct buf *out)
+{
+    while (stream->range_at < stream->range_end && stream->ranges[stream->range_at].to <= place) {
+        if (stream->content == CUT_DIGESTS) {
+            buf_append_uint(out, (uint32_t)(stream->total_digest - stream->digest_before_range),
+                            PLACE_RANGE_DIGEST_SIZE);
+        }
+        stream->digest_before_range = stream->total_digest;
+        stream->range_at++;
+    }
+}
+
+static void end_iterator(struct cut_stream *stream, struct buf *out, struct budget *budget)
+{
+    end_ranges(stream, KEY_PLACE_END, out);
+    if (stream->range_at == stream->range_count) {
+        end_run(stream, out);
+        return;
+    }
+    stream->engine->ops->iterator_free(stream->keys);
+    open_ranges(stream);
+    spend(budget, SEEK_BYTES);
+}
+
+/* ---- keys and values ---- */
+
+/* A value of the present key; its bytes follow by copy_rest. */
+static void begin_value(struct cut_stream *stream,
+                        struct bytes value,
+                        struct buf *out,
+                        struct budget *budget)
+{
+    stream->key_digest = record_digest_value(stream->key_digest, value);
+    stream->key_size += 4 + value.size;
+    if (stream->content == CUT_RECORDS) {
+        buf_append_uint(out, value.size, 4);
+        stream->rest = value;
+    } else {
+        spend(budget, value.size);
+    }
+}
+
+static void copy_rest(struct cut_stream *stream, struct buf *out, struct budget *budget)
+{
+    const size_t room = CUT_PAGE_SIZE - buf_size(out);
+    size_t size = stream->rest.size < room ? stream->rest.size : room;
+    size = size < budget->bytes ? size : budget->bytes;
+    buf_append(out, bytes_of(stream->rest.data, size));
+    stream->rest = bytes_of(stream->rest.data + size, stream->rest.size - size);
+    spend(budget, size);
+}
+
+static void begin_key(struct cut_stream *stream, const struct record *record, struct buf *out)
+{
+    uint8_t head[RECORD_HEAD_SIZE_MAX];
+    struct writer w = writer_of(head, sizeof head);
+    record_write_head(&w, record);
+    Q_CHECK(!w.failed);
+    const struct bytes written = bytes_of(head, writer_size(&w));
+    stream->key_digest = record_digest_head(written);
+    stream->key_size = written.size;
+    const unsigned format = record_format_of(record->kind);
+    stream->needed_format = format > stream->needed_format ? format : stream->needed_format;
+    if (stream->content == CUT_RECORDS) {
+        buf_append(out, written);
+    }
+}
+
+/* A collection; its elements follow by next_element. Q_OK or Q_ECORRUPT. */
+static int begin_elements(struct cut_stream *stream,
+                          uint8_t tag,
+                          struct record *record,
+                          struct reader *contents,
+                          struct buf *out)
+{
+    const struct type *type = type_of(tag);
+    const struct extent extent = value_extent(tag, read_bytes(contents, reader_left(contents)));
+    if (extent.count == 0) {
+        return Q_ECORRUPT;
+    }
+    record->kind = type->record;
+    record->count = extent.count * type->dump_width;
+    begin_key(stream, record, out);
+    struct storage_key from;
+    struct storage_key to;
+    storage_key_element(&from, stream->group, record->key, extent.from);
+    storage_key_element(&to, stream->group, record->key, extent.end);
+    stream->elements = iterate(stream, &from, &to);
+    stream->elements_left = record->count;
+    stream->holds = type;
+    stream->members = (struct reader){0};
+    return Q_OK;
+}
+
+/* A collection that is a tree; its values follow by next_entry. Q_OK or Q_ECORRUPT. */
+static int begin_tree(struct cut_stream *stream,
+                      uint8_t tag,
+                      struct record *record,
+                      struct reader *contents,
+                      struct buf *out)
+{
+    stream->tree =
+        collection_reader_new(stream->engine, stream->group, tag,
+                              read_bytes(contents, reader_left(contents)), &stream->sort_limits);
+    stream->dump =
+        dump_begin(collection_reader_collection(stream->tree), type_of(tag), stream->alive_ms);
+    record->kind = stream->dump.kind;
+    record->count = stream->dump.count;
+    stream->elements_left = record->count;
+    if (record->count == 0) {
+        return Q_ECORRUPT;
+    }
+    begin_key(stream, record, out);
+    return Q_OK;
+}
+
+static int next_entry(struct cut_stream *stream, struct buf *out, struct budget *budget)
+{
+    if (stream->elements_left == 0) {
+        end_key(stream);
+        collection_reader_free(stream->tree);
+        stream->tree = NULL;
+        return Q_OK;
+    }
+    budget->keys--;
+    struct sort_step step;
+    struct bytes value;
+    if (collection_reader_prepare(stream->tree, stream->dump.index, &step) &&
+        dump_next(&stream->dump, &stream->scratch, &value)) {
+        stream->elements_left--;
+        begin_value(stream, value, out, budget);
+    }
+    spend(budget, step.wants_memory ? budget->bytes : step.size);
+    stream->spool_read_size += step.spool_size;
+    return collection_reader_collection(stream->tree)->err;
+}
+
+/* A string in chunks is an ordinary string record. Q_OK, Q_ECORRUPT or the engine's error. */
+static int begin_chunked(struct cut_stream *stream,
+                         const struct record *record,
+                         struct reader *contents,
+                         struct buf *out,
+                         struct budget *budget)
+{
+    buf_clear(&stream->scratch);
+    const int err =
+        chunks_read_stored(stream->engine, NULL, stream->group,
+                           read_bytes(contents, reader_left(contents)), &stream->scratch);
+    if (err == Q_OK) {
+        begin_key(stream, record, out);
+        begin_value(stream, buf_bytes(&stream->scratch), out, budget);
+        end_key(stream);
+    }
+    return err;
+}
+
+/* A value that merges; its contents follow by next_part. Q_OK or Q_ECORRUPT. */
+static int begin_merged(struct cut_stream *stream,
+                        struct record *record,
+                        struct reader *contents,
+                        struct buf *out)
+{
+    struct cells cells;
+    if (!cells_read(read_bytes(contents, reader_left(contents)), &cells)) {
+        return Q_ECORRUPT;
+    }
+    stream->is_in_parts = cut_merged_begin(&stream->merged, &cells, hlc_from_ms(stream->alive_ms),
+                                           stream->lead_ms, stream->format, record);
+    if (stream->is_in_parts) {
+        begin_key(stream, record, out);
+    }
+    return Q_OK;
+}
+
+static void next_part(struct cut_stream *stream, struct buf *out, struct budget *budget)
+{
+    struct bytes part;
+    if (cut_merged_next(&stream->merged, &part)) {
+        budget->keys--;
+        begin_value(stream, part, out, budget);
+        return;
+    }
+    end_key(stream);
+    stream->is_in_parts = false;
+}
+
+/* A merged value is judged by its cells: in a row of 0.1.0 a sibling may outlive the header. */
+static bool is_gone(const struct cut_stream *stream, const struct value_header *header)
+{
+    return !value_is_merged(header->type) && header->expires_ms != 0 &&
+           header->expires_ms <= stream->alive_ms;
+}
+
+static bool is_in_share(const struct cut_share *share, struct bytes key)
+{
+    if (share == NULL || share->handover.tables == NULL) {
+        return share == NULL || !share->is_of_target;
+    }
+    const struct handover *handover = &share->handover;
+    const bool has_arrived =
+        placement_index_of_key(&handover->tables->before, key) != handover->index;
+    return has_arrived == share->is_of_target && handover_has(handover, key);
+}
+
+/* Q_OK or the engine's error. */
+static int next_key(struct cut_stream *stream, struct buf *out, struct budget *budget)
+{
+    const struct engine_ops *ops = stream->engine->ops;
+    if (!ops->iterator_next(stream->keys)) {
+        const int err = ops->iterator_error(stream->keys);
+        if (err == Q_OK) {
+            end_iterator(stream, out, budget);
+        }
+        return err;
+    }
+    budget->keys--;
+    uint64_t place = 0;
+    struct record record = {.kind = RECORD_STRING};
+    struct reader contents = reader_of(ops->iterator_value(stream->keys));
+    struct value_header header;
+    value_header_read(&contents, &header);
+    if (contents.failed ||
+        !storage_key_split(ops->iterator_key(stream->keys), &place, &record.key)) {
+        return Q_ECORRUPT;
+    }
+    if (is_gone(stream, &header) || !is_in_share(stream->share, record.key) ||
+        (stream->includes != NULL && !stream->includes(stream->includes_context, record.key))) {
+        return Q_OK;
+    }
+    end_ranges(stream, place, out);
+    const uint16_t slot = (uint16_t)(place >> KEY_PLACE_HASH_BITS);
+    if (slot != stream->slot.slot) {
+        end_slot(stream, out);
+        stream->slot = (struct record){.slot = slot};
+    }
+    record.expires_ms = leaderless_time_to_real(
+        key_own_expiry(header.expires_ms, &header.field_times), stream->lead_ms);
+    if (value_has_elements(header.type)) {
+        return begin_elements(stream, header.type, &record, &contents, out);
+    }
+    if (header.type == VALUE_STRING_TREE &&
+        !is_large_bitmap(chunks_stored_size(bytes_of(contents.at, reader_left(&contents))))) {
+        return begin_chunked(stream, &record, &contents, out, budget);
+    }
+    if (value_is_tree(header.type)) {
+        return begin_tree(stream, header.type, &record, &contents, out);
+    }
+    if (stream->is_leaderless) {
+        stored_skip_head(&contents);
+    }
+    if (contents.failed) {
+        return Q_ECORRUPT;
+    }
+    if (value_is_merged(header.type)) {
+        return begin_merged(stream, &record, &contents, out);
+    }
+    const struct bytes value = read_bytes(&contents, reader_left(&contents));
+    begin_key(stream, &record, out);
+    begin_value(stream, value, out, budget);
+    end_key(stream);
+    return Q_OK;
+}
+
+static int next_element(struct cut_stream *stream, struct buf *out, struct budget *budget)
+{
+    const struct engine_ops *ops = stream->engine->ops;
+    if (stream->elements_left == 0) {
+        end_key(stream);
+        ops->iterator_free(stream->elements);
+        stream->elements = NULL;
+        return Q_OK;
+    }
+    /* A row of fields may have several. */
+    if (reader_left(&stream->members) == 0) {
+        if (!ops->iterator_next(stream->elements)) {
+            const int err = ops->iterator_error(stream->elements);
+            return err == Q_OK ? Q_ECORRUPT : err; /* One is missing. */
+        }
+        stream->members = reader_of(ops->iterator_value(stream->elements));
+    }
+    const struct bytes element = stream->holds->dump(&stream->members);
+    if (stream->members.failed) {
+        return Q_ECORRUPT;
+    }
+    budget->keys--;
+    stream->elements_left--;
+    begin_value(stream, element, out, budget);
+    return Q_OK;
+}
+
+int cut_stream_slice(struct cut_stream *stream, struct buf *out)
+{
+    struct budget budget = {.bytes = CUT_SLICE_BYTES, .keys = CUT_SLICE_KEYS};
+    if (stream->keys == NULL) {
+        open_ranges(stream);
+    }
+    int err = Q_OK;
+    while (err == Q_OK && !stream->is_over && buf_size(out) < CUT_PAGE_SIZE && budget.bytes > 0 &&
+           budget.keys > 0) {
+        if (stream->rest.size > 0) {
+            copy_rest(stream, out, &budget);
+        } else if (stream->elements != NULL) {
+            err = next_element(stream, out, &budget);
+        } else if (stream->tree != NULL) {
+            err = next_entry(stream, out, &budget);
+        } else if (stream->is_in_parts) {
+            next_part(stream, out, &budget);
+        } else {
+            err = next_key(stream, out, &budget);
+        }
+    }
+    return err;
+}
+
+void cut_stream_suspend_sort(struct cut_stream *stream)
+{
+    /* The unsent part of a value is borrowed from the reader's pages, or from `scratch`. */
+    struct buf rest = {0};
+    buf_append(&rest, stream->rest);
+    buf_deinit(&stream->scratch);
+    stream->scratch = rest;
+    stream->rest = buf_bytes(&stream->scratch);
+    collection_reader_suspend(stream->tree);
+}

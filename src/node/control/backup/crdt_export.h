@@ -1,0 +1,43 @@
+/* The record of one merged leaderless value (core/leaderless/crdt/crdt.h), element by element.
+ *
+ * A record holds what clients can read, now or later, and no history: counts are added to the
+ * string that they belong to, and deletions are left out.
+ */
+#ifndef Q_NODE_CONTROL_BACKUP_CRDT_EXPORT_H
+#define Q_NODE_CONTROL_BACKUP_CRDT_EXPORT_H
+
+#include "base/backup/record_parts.h"
+#include "core/leaderless/crdt/crdt.h"
+
+/* Private; borrows from the value. */
+struct cut_merged {
+    struct cells cells;
+    struct cells_view view;
+    hlc_time now;
+    uint64_t lead_ms; /* Taken off expiry times (leaderless/time/time_lead.h). */
+    struct record_shape shape;
+    enum record_kind kind;
+    /* The walk over parts: one pass over the cells for each kind. */
+    size_t pass;
+    struct reader rest;
+    size_t strings_seen;
+    /* The elements of the current part. */
+    struct bytes elements[RECORD_PART_ELEMENTS_MAX];
+    size_t element_count;
+    size_t element_at;
+    uint8_t descriptor[RECORD_DESCRIPTOR_SIZE];
+    char number[24];
+};
+
+/* Sets kind, count and expiry time of `head`. False when nothing of the value is left at `now`. */
+bool cut_merged_begin(struct cut_merged *merged,
+                      const struct cells *cells,
+                      hlc_time now,
+                      uint64_t lead_ms,
+                      unsigned format,
+                      struct record *head);
+/* The next element, or the value of a string record; borrowed until the next call. False at the
+ * end. */
+bool cut_merged_next(struct cut_merged *merged, struct bytes *out_element);
+
+#endif

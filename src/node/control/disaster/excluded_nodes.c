@@ -1,0 +1,270 @@
+#include "node/control/disaster/excluded_nodes.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "base/os/heap.h"
+#include "base/os/log.h"
+#include "node/context/context.h"
+#include "node/context/whole_file.h"
+#include "node/control/disaster/abandoned.h"
+#include "node/control/health/local_status.h"
+#include "node/control/map/removal.h"
+#include "node/control/state.h"
+#include "node/links/join_message.h"
+#include "node/links/nonmembers.h"
+#include "node/links/peer_message.h"
+
+#include <stdio.h>
+
+/* The newest ones are remembered. */
+#define LOST_MAX CLUSTER_NODES_MAX
+/* cluster id u64, id u32, nonce u64, address u16 size and text */
+#define LOST_SIZE_MAX (22 + CLUSTER_ADDRESS_SIZE_MAX)
+#define TELL_AGAIN_MS 1000
+
+/* A node that was left behind. */
+struct lost {
+    uint64_t cluster_id; /* That it belongs to, and belongs to still. */
+    node_id id;
+    uint64_t nonce;
+    struct cluster_address address;
+    uint64_t told_at_ms; /* Not stored. */
+};
+
+struct rescued {
+    struct lost lost[LOST_MAX];
+    size_t count;
+};
+
+static const uint8_t magic[8] = {'Q', 'R', 'T', 'A', 'F', 'T', 'E', 'R'};
+
+static const struct whole_file kind = {.path = RESCUED_PATH,
+                                       .path_new = RESCUED_PATH_NEW,
+                                       .magic = magic,
+                                       .version = 1,
+                                       .body_max = 1 + LOST_MAX * LOST_SIZE_MAX};
+
+/* ---- the file ---- */
+
+static void write_all(struct writer *w, const struct rescued *rescued)
+{
+    write_u8(w, (uint8_t)rescued->count);
+    for (size_t i = 0; i < rescued->count; i++) {
+        const struct lost *lost = &rescued->lost[i];
+        const struct bytes address = cluster_address_bytes(&lost->address);
+        write_u64(w, lost->cluster_id);
+        write_u32(w, lost->id);
+        write_u64(w, lost->nonce);
+        write_u16(w, (uint16_t)address.size);
+        write_bytes(w, address);
+    }
+}
+
+static bool read_all(struct reader *r, struct rescued *out)
+{
+    const uint8_t count = read_u8(r);
+    if (count > LOST_MAX) {
+        return false;
+    }
+    for (size_t i = 0; i < count; i++) {
+        struct lost *lost = &out->lost[out->count++];
+        lost->cluster_id = read_u64(r);
+        lost->id = read_u32(r);
+        lost->nonce = read_u64(r);
+        const size_t size = read_u16(r);
+        if (cluster_address_set(&lost->address, read_bytes(r, size)) != Q_OK) {
+            return false;
+        }
+    }
+    return reader_is_done(r);
+}
+
+/* Q_ENOTFOUND when there is no file. */
+static int load(struct files *files, struct rescued *out)
+{
+    struct buf body = {0};
+    uint16_t version = 0;
+    int err = whole_file_load(&kind, files, &body, &version);
+    if (err == Q_OK) {
+        struct reader r = reader_of(buf_bytes(&body));
+        err = read_all(&r, out) ? Q_OK : Q_ECORRUPT;
+    }
+    buf_deinit(&body);
+    return err;
+}
+
+static void add(struct rescued *rescued, const struct lost *lost)
+{
+    for (size_t i = 0; i < rescued->count; i++) {
+        if (rescued->lost[i].nonce == lost->nonce) {
+            return;
+        }
+    }
+    if (rescued->count == LOST_MAX) {
+        rescued->count--;
+        memmove(&rescued->lost[0], &rescued->lost[1], rescued->count * sizeof rescued->lost[0]);
+    }
+    rescued->lost[rescued->count++] = *lost;
+}
+
+int rescued_store(struct files *files, const struct rescue_plan *plan)
+{
+    struct rescued *rescued = heap_alloc(sizeof *rescued);
+    int err = load(files, rescued);
+    if (err == Q_ECORRUPT) {
+        *rescued = (struct rescued){0}; /* Nothing that matters now. */
+    }
+    /* The cluster that removed this node lives on, and its members must not be told to stop. */
+    struct removal removal;
+    const bool was_removed = removal_is_pending(files, &removal);
+    for (size_t i = 0; i < plan->old_map->node_count && !was_removed; i++) {
+        const struct cluster_node *node = &plan->old_map->nodes[i];
+        if (cluster_map_node(plan->map, node->id) == NULL) {
+            const struct lost lost = {.cluster_id = plan->former_id,
+                                      .id = node->id,
+                                      .nonce = node->nonce,
+                                      .address = node->peer};
+            add(rescued, &lost);
+        }
+    }
+    if (err != Q_EIO) {
+        uint8_t *body = heap_alloc_raw(kind.body_max);
+        struct writer w = writer_of(body, kind.body_max);
+        write_all(&w, rescued);
+        Q_CHECK(!w.failed);
+        err = whole_file_store(&kind, files, bytes_of(body, writer_size(&w)));
+        heap_free(body);
+    }
+    heap_free(rescued);
+    return err == Q_OK ? abandoned_clear(files) : err;
+}
+
+/* ---- a start ---- */
+
+/* Q_OK when no recovery is under way here. */
+static int expect_no_order(struct files *files, char *error, size_t error_size)
+{
+    struct file *file = NULL;
+    const int err = files->open(files->context, RESCUE_ORDER_PATH, false, &file);
+    if (err == Q_ENOTFOUND) {
+        return Q_OK;
+    }
+    if (err != Q_OK) {
+        (void)snprintf(error, error_size, "the file %s of the data directory cannot be opened: %s",
+                       RESCUE_ORDER_PATH, err_text(err));
+        return err;
+    }
+    files->close(files->context, file);
+    (void)snprintf(error, error_size,
+                   "a recovery of this data directory has begun and not come to its end: run "
+                   "quorate recover apply again, with the same plan");
+    return Q_EINVAL;
+}
+
+int rescued_load(struct control *control, char *error, size_t error_size)
+{
+    if (control->ctx->options.is_in_jar) {
+        return Q_OK; /* It is a recovery that has started it. */
+    }
+    int refused = expect_no_order(control->ctx->files, error, error_size);
+    if (refused == Q_OK) {
+        refused = abandoned_check(control->ctx->files, error, error_size);
+    }
+    if (refused != Q_OK) {
+        return refused;
+    }
+    struct rescued *rescued = heap_alloc(sizeof *rescued);
+    const int err = load(control->ctx->files, rescued);
+    if (err != Q_OK) {
+        heap_free(rescued); /* It is for others: this node can do without. */
+        if (err != Q_ENOTFOUND) {
+            log_event(LOG_WARN, "recovered_unreadable", "file=%s reason=\"%s\"", RESCUED_PATH,
+                      err_text(err));
+        }
+        return Q_OK;
+    }
+    control->rescued = rescued;
+    return Q_OK;
+}
+
+void rescued_free(struct control *control)
+{
+    heap_free(control->rescued);
+    control->rescued = NULL;
+}
+
+/* ---- those who come back ---- */
+
+static void tell(struct control *control, const struct lost *lost)
+{
+    struct join_answer answer = {.nonce = lost->nonce};
+    (void)snprintf(answer.text, sizeof answer.text,
+                   "this node was given up as lost: a majority of cluster %016llx was gone for "
+                   "ever, and it was recovered as cluster %016llx from other nodes. What only this "
+                   "data directory holds is not part of that. Keep the directory if it may be "
+                   "needed; on an empty one this node can join the new cluster (--join)",
+                   (unsigned long long)lost->cluster_id,
+                   (unsigned long long)node_cluster_id(control->ctx));
+    uint8_t body[JOIN_ANSWER_MAX];
+    struct writer w = writer_of(body, sizeof body);
+    join_answer_write(&w, &answer);
+    Q_CHECK(!w.failed);
+    log_event(LOG_WARN, "lost_node_came_back", "node=%u address=\"%s\" cluster=%016llx", lost->id,
+              lost->address.text, (unsigned long long)lost->cluster_id);
+    nonmembers_tell(control->links, &lost->address, PEER_JOIN_ANSWER,
+                    bytes_of(body, writer_size(&w)));
+}
+
+void rescued_hear(struct control *control, node_id from, uint64_t cluster_id)
+{
+    for (size_t i = 0; control->rescued != NULL && i < control->rescued->count; i++) {
+        struct lost *lost = &control->rescued->lost[i];
+        if (lost->id == from && lost->cluster_id == cluster_id &&
+            (lost->told_at_ms == 0 || control->ctx->now_ms >= lost->told_at_ms + TELL_AGAIN_MS)) {
+            lost->told_at_ms = control->ctx->now_ms;
+            tell(control, lost);
+        }
+    }
+}
+
+void rescued_dismiss(struct control *control,
+                     node_id from,
+                     uint64_t nonce,
+                     const struct known_cluster *former)
+{
+    for (size_t i = 0; control->rescued != NULL && i < control->rescued->count; i++) {
+        if (control->rescued->lost[i].nonce == nonce) {
+            return; /* rescued_hear tells it. */
+        }
+    }
+    const struct lost lost = {
+        .cluster_id = former->cluster_id, .id = from, .nonce = nonce, .address = former->member};
+    tell(control, &lost);
+}
+
+uint64_t rescued_former_cluster_at(const struct control *control, size_t place)
+{
+    const bool has = control->rescued != NULL && place < control->rescued->count;
+    return has ? control->rescued->lost[place].cluster_id : 0;
+}
+
+uint64_t node_former_cluster(const struct control *control)
+{
+    const bool has_former = control->ctx->options.goes_on_alone && control->rescued != NULL &&
+                            control->rescued->count > 0;
+    return has_former ? control->rescued->lost[control->rescued->count - 1].cluster_id : 0;
+}
+
+void rescued_told(struct node_context *ctx, uint64_t cluster_id, struct reader *r)
+{
+    struct join_answer answer;
+    join_answer_read(r, &answer);
+    /* Its own cluster refuses wishes in the same words; they are no reason to stop. */
+    if (!r->failed && answer.nonce == ctx->identity.nonce && cluster_id != 0 &&
+        cluster_id != node_cluster_id(ctx)) {
+        if (!ctx->has_split_brain) {
+            (void)removal_note_expelled(ctx); /* On failure the node stays stopped. */
+        }
+        abandoned_stop(ctx, answer.text);
+    }
+}

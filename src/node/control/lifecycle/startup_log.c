@@ -1,0 +1,319 @@
+#include "node/control/lifecycle/startup_log.h"
+
+#include "base/mark.h"
+#include "base/os/heap.h"
+#include "base/os/log.h"
+#include "node/context/log_memory.h"
+#include "node/control/lifecycle/private.h"
+#include "node/control/state.h"
+#include "node/leaderless/hints/hints.h"
+#include "node/leaderless/time/clock_driver.h"
+
+#include <stdio.h>
+
+#define ENTRIES_FIRST 16
+
+/* The place of the group, or where it would be. */
+static size_t stream_place(const struct recovery *recovery, group_id group)
+{
+    size_t low = 0;
+    size_t high = recovery->stream_count;
+    while (low < high) {
+        const size_t middle = (low + high) / 2;
+        if (recovery->streams[middle]->group < group) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low;
+}
+
+/* Made when there is none. */
+static struct stream *stream_of(struct recovery *recovery, group_id group)
+{
+    if (recovery->last != NULL && recovery->last->group == group) {
+        return recovery->last;
+    }
+    const size_t place = stream_place(recovery, group);
+    if (place == recovery->stream_count || recovery->streams[place]->group != group) {
+        recovery->streams =
+            heap_realloc(recovery->streams, (recovery->stream_count + 1) * sizeof(struct stream *));
+        memmove(recovery->streams + place + 1, recovery->streams + place,
+                (recovery->stream_count - place) * sizeof(struct stream *));
+        recovery->stream_count++;
+        recovery->streams[place] = heap_alloc(sizeof(struct stream));
+        recovery->streams[place]->group = group;
+    }
+    recovery->last = recovery->streams[place];
+    return recovery->last;
+}
+
+static uint64_t memory_of(const struct wal_entry *entry)
+{
+    return entry->payload.size + LOG_ENTRY_MEMORY;
+}
+
+static struct raft_entry describe(const struct wal_entry *entry)
+{
+    return (struct raft_entry){.term = entry->term,
+                               .hlc = entry->hlc,
+                               .kind = (enum raft_entry_kind)entry->kind,
+                               .payload = entry->payload};
+}
+
+/* ---- the first pass ---- */
+
+/* All but so many of the valid entries so far are void. */
+static void keep_first(struct stream *stream, size_t count)
+{
+    while (stream->disk_count > count) {
+        struct entry_run *run = &stream->runs[stream->run_count - 1];
+        const size_t excess = stream->disk_count - count;
+        const size_t dropped = excess < run->count ? excess : run->count;
+        run->count -= dropped;
+        stream->disk_count -= dropped;
+        stream->run_count -= run->count == 0;
+    }
+}
+
+static void note_record(struct stream *stream)
+{
+    const struct entry_run *last =
+        stream->run_count > 0 ? &stream->runs[stream->run_count - 1] : NULL;
+    if (last == NULL || last->record + last->count != stream->record_count) {
+        stream->runs = heap_realloc(stream->runs, (stream->run_count + 1) * sizeof *stream->runs);
+        stream->runs[stream->run_count++] = (struct entry_run){.record = stream->record_count};
+    }
+    stream->runs[stream->run_count - 1].count++;
+    stream->disk_count++;
+    stream->record_count++;
+}
+
+static void visit_entry(void *context, const struct wal_entry *entry)
+{
+    struct recovery *recovery = context;
+    if (entry->stream == GROUP_HINTS) {
+        struct hint_store *hints = hints_store(recovery->control->leaderless);
+        recovery->malformed = !hint_store_replay(hints, entry) || recovery->malformed;
+        return;
+    }
+    struct stream *stream = stream_of(recovery, entry->stream);
+    const raft_index next = stream->disk_first + stream->disk_count;
+    if (stream->disk_count == 0 || entry->index > next || entry->index < stream->disk_first) {
+        /* The first, or a log that began anew further on. */
+        keep_first(stream, 0);
+        stream->disk_first = entry->index;
+    } else {
+        Q_MARK_IF(RECOVERY_TAIL_REPLACED, entry->index < next);
+        keep_first(stream, (size_t)(entry->index - stream->disk_first));
+    }
+    note_record(stream);
+    recovery->memory_left += memory_of(entry);
+    const struct raft_entry described = describe(entry);
+    if (!raft_entry_is_valid(&described) && !leaderless_entry_is_known(entry->kind)) {
+        recovery->malformed = true;
+    }
+}
+
+static void visit_state(void *context, group_id group, struct bytes state)
+{
+    struct recovery *all = context;
+    if (group == GROUP_CLOCK) {
+        all->malformed =
+            !leaderless_clock_recover(all->control->leaderless, state) || all->malformed;
+        return;
+    }
+    struct stream *known = stream_of(all, group);
+    if (leaderless_state_read(state, &known->leaderless)) {
+        known->has_leaderless = true;
+        return;
+    }
+    all->malformed = !group_state_read(state, &known->state) || all->malformed;
+    known->has_state = true;
+    if (known->state.is_retired) {
+        keep_first(known, 0);
+    }
+}
+
+static void visit_reset(void *context, group_id group)
+{
+    if (group == GROUP_HINTS) {
+        hint_store_clear(hints_store(((struct recovery *)context)->control->leaderless));
+        return;
+    }
+    Q_MARK(RECOVERY_RESET);
+    keep_first(stream_of(context, group), 0);
+}
+
+static void visit_forget(void *context, group_id group)
+{
+    struct stream *stream = stream_of(context, group);
+    keep_first(stream, 0);
+    stream->state = (struct group_state){.start_index = 0};
+    stream->has_state = false;
+    stream->has_leaderless = false;
+}
+
+/* ---- the second pass ---- */
+
+/* Counts the stream's next entry record; true when no later record has made it void. */
+static bool take_record(struct stream *stream)
+{
+    const uint64_t record = stream->record_count++;
+    if (stream->run_at == stream->run_count || record < stream->runs[stream->run_at].record) {
+        return false;
+    }
+    const struct entry_run *run = &stream->runs[stream->run_at];
+    stream->run_at += record + 1 == run->record + run->count;
+    return true;
+}
+
+static void load(struct stream *stream, const struct wal_entry *entry)
+{
+    if (stream->count == 0) {
+        stream->first = entry->index;
+    }
+    if (stream->count == stream->capacity) {
+        stream->capacity = stream->capacity > 0 ? stream->capacity * 2 : ENTRIES_FIRST;
+        stream->entries = heap_realloc(stream->entries, stream->capacity * sizeof *stream->entries);
+    }
+    struct raft_entry *out = &stream->entries[stream->count++];
+    *out = describe(entry);
+    out->payload = bytes_of(NULL, 0);
+    if (entry->payload.size > 0) {
+        struct payload *payload = payload_new(entry->payload.size);
+        memcpy(payload->data, entry->payload.data, payload->size);
+        out->payload = payload_bytes(payload);
+    }
+}
+
+static bool revisit_entry(void *context, const struct wal_entry *record)
+{
+    struct recovery *recovery = context;
+    if (record->stream == GROUP_HINTS) {
+        return true; /* The first pass has taken them. */
+    }
+    struct stream *stream = stream_of(recovery, record->stream);
+    const uint64_t memory_max = recovery->control->ctx->options.log_memory_max;
+    const bool is_old = memory_max > 0 && recovery->memory_left > memory_max / 2;
+    recovery->memory_left -= memory_of(record);
+    if (!take_record(stream)) {
+        return true;
+    }
+    struct wal_entry entry = *record;
+    entry.index = stream->disk_first + stream->seen_count++;
+    if (entry.index <=
+        (stream->has_leaderless ? stream->leaderless.released : stream->state.start_index)) {
+        Q_MARK(RECOVERY_BEFORE_START);
+    } else if (stream->state.knows_members &&
+               cluster_map_is_gone(recovery->control->ctx->view.map, CLUSTER_GONE_SHARD,
+                                   stream->group)) {
+        const struct raft_entry described = describe(&entry);
+        raft_configuration_apply(&stream->state.members, &described); /* For its log_tail. */
+    } else if (!recovery_compact_entry(recovery, stream, &entry, is_old)) {
+        load(stream, &entry);
+        recovery->loaded_memory += memory_of(&entry);
+    }
+    return recovery->failure == Q_OK;
+}
+
+static int load_entries(struct recovery *recovery, char *error, size_t error_size)
+{
+    struct node_context *ctx = recovery->control->ctx;
+    for (size_t i = 0; i < recovery->stream_count; i++) {
+        struct stream *stream = recovery->streams[i];
+        stream->record_count = 0;
+        if ((stream->has_leaderless && stream->leaderless.is_retired) ||
+            cluster_map_is_gone(ctx->view.map, CLUSTER_GONE_SHARD, stream->group)) {
+            stream->mode = STREAM_SKIPPING;
+        }
+    }
+    const int err = wal_replay(ctx->wal, revisit_entry, recovery, error, error_size);
+    recovery_compact_finish(recovery);
+    if (err == Q_OK && ctx->failure != Q_OK) {
+        (void)snprintf(error, error_size, "%s", ctx->failure_text);
+        return ctx->failure;
+    }
+    if (err == Q_OK && recovery->failure != Q_OK) {
+        (void)snprintf(error, error_size, "applying the log to db/ failed: %s (%s)%s",
+                       err_text(recovery->failure), ctx->engine->ops->error_text(ctx->engine),
+                       recovery->failure == Q_ECORRUPT ? "; " START_ADVICE : "");
+        return recovery->failure;
+    }
+    if (err == Q_OK && recovery->compacted_count > 0) {
+        log_event(LOG_INFO, "log_compacted_at_start", "entries=%llu loaded_bytes=%llu",
+                  (unsigned long long)recovery->compacted_count,
+                  (unsigned long long)recovery->loaded_memory);
+    }
+    return err;
+}
+
+int recovery_open_log(struct control *control,
+                      struct recovery **out,
+                      char *error,
+                      size_t error_size)
+{
+    struct recovery *recovery = heap_alloc(sizeof *recovery);
+    recovery->control = control;
+    const struct wal_visitor visitor = {
+        .context = recovery,
+        .entry = visit_entry,
+        .state = visit_state,
+        .reset = visit_reset,
+        .forget = visit_forget,
+    };
+    const struct wal_options options = {
+        .segment_size = control->ctx->options.wal_segment_size,
+        .spare_max = 2,
+        .seed = prng_next(&control->ctx->prng),
+    };
+    int err =
+        wal_open(control->ctx->files, &options, &visitor, &control->ctx->wal, error, error_size);
+    if (err == Q_OK && recovery->malformed) {
+        (void)snprintf(error, error_size, "the log holds records this version does not know");
+        err = Q_ECORRUPT;
+    }
+    if (err == Q_OK && control->ctx->identity.cluster_id != 0) {
+        err = load_entries(recovery, error, error_size);
+    }
+    if (err != Q_OK) {
+        recovery_free(recovery);
+        return err;
+    }
+    *out = recovery;
+    return Q_OK;
+}
+
+struct stream *recovery_find(const struct recovery *recovery, group_id group)
+{
+    const size_t place = stream_place(recovery, group);
+    const bool is_there =
+        place < recovery->stream_count && recovery->streams[place]->group == group;
+    return is_there ? recovery->streams[place] : NULL;
+}
+
+struct recovery *recovery_empty(void)
+{
+    return heap_alloc(sizeof(struct recovery));
+}
+
+void recovery_free(struct recovery *recovery)
+{
+    if (recovery == NULL) {
+        return;
+    }
+    for (size_t i = 0; i < recovery->stream_count; i++) {
+        struct stream *stream = recovery->streams[i];
+        for (size_t k = 0; k < stream->count; k++) {
+            if (stream->entries[k].payload.size > 0) {
+                payload_unref(payload_of(stream->entries[k].payload));
+            }
+        }
+        heap_free(stream->entries);
+        heap_free(stream->runs);
+        heap_free(stream);
+    }
+    heap_free(recovery->streams);
+    heap_free(recovery);
+}

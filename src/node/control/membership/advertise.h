@@ -1,0 +1,48 @@
+/* Advertises this node's client addresses to its peers, which need them for redirects.
+ *
+ * The addresses can change at every start, so they are not in the cluster map, whose changes need a
+ * majority. A node sends them (PEER_ABOUT) when a connection comes up or they change, and then
+ * every second until the peer confirms their hash. Messages of a sender's earlier processes are
+ * dropped, so the last list received is the current one.
+ *
+ *   asks u8 (1: answer me), hash u64 of the list that the sender has of the receiver (0 = none),
+ *   count u8, and for each address: protocol u8, port u16, name u8 size + bytes, host likewise
+ */
+#ifndef Q_NODE_CONTROL_MEMBERSHIP_ADVERTISE_H
+#define Q_NODE_CONTROL_MEMBERSHIP_ADVERTISE_H
+
+#include "base/cursor.h"
+#include "base/os/buf.h"
+#include "node/control/health/routing_hints.h"
+
+#define ABOUT_AGAIN_MS 1000
+/* Bytes of a message behind its header, at most. */
+#define ABOUT_SIZE_MAX (10 + (size_t)LISTENERS_MAX * (5 + LISTENER_NAME_SIZE + CLIENT_HOST_SIZE))
+
+struct about_list {
+    size_t count;
+    struct client_address addresses[LISTENERS_MAX];
+};
+
+void about_list_write(struct writer *w, const struct about_list *list);
+/* Reads to the end of the input. Sets r->failed on anything that is not a list of distinct names
+ * with addresses that a client could use. */
+void about_list_read(struct reader *r, struct about_list *out_list);
+
+/* Owned by the node. */
+struct about_book;
+struct about_book *about_book_new(void);
+void about_book_free(struct about_book *book);
+
+/* The connection to `peer` came up, or `peer` is a new process: tell it. */
+struct peer;
+void about_tell(const struct node_context *ctx, struct peer *peer, bool forgot);
+/* Asks it for what it says of itself, whatever is known: whoever takes part answers. */
+void about_ask(struct control *control, const struct peer *peer);
+void about_receive(struct control *control, node_id from, struct reader *r);
+/* Tells those who have not confirmed. */
+void about_tick(struct control *control);
+/* When about_tick has something to do; UINT64_MAX = never. */
+uint64_t about_next_deadline(const struct control *control);
+
+#endif

@@ -1,0 +1,623 @@
+#include "node/control/membership/join/join_handler.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "base/os/heap.h"
+#include "base/os/log.h"
+#include "core/cluster/epoch.h"
+#include "db/map_buf.h"
+#include "node/context/context.h"
+#include "node/control/membership/advertise.h"
+#include "node/control/membership/join/invite.h"
+#include "node/control/membership/join/joining.h"
+#include "node/control/membership/policy.h"
+#include "node/control/membership/private.h"
+#include "node/control/state.h"
+#include "node/links/join_message.h"
+#include "node/links/nonmembers.h"
+#include "node/links/peer_health.h"
+#include "node/links/peers.h"
+#include "node/links/upgrade.h"
+#include "node/raft/liveness.h"
+#include "node/router/map_change.h"
+
+#include <stdio.h>
+
+/* What a data directory wants. */
+struct wish {
+    struct control *control; /* Borrowed. */
+    uint64_t nonce;          /* 0 = the place is free. */
+    struct cluster_address address;
+    struct map_change change;
+    bool is_under_way;
+    bool replaces_leaver; /* The change replaces a removing member only to get its address. */
+    bool was_retried;
+    uint64_t until_ms;  /* Not under way: it was refused, and that is repeated till then. */
+    uint64_t probed_ms; /* When the member at its address was asked whether it is there. */
+    struct join_answer answer;
+};
+
+struct hosting {
+    struct wish wishes[HOSTING_WISHES_MAX];
+    struct list invitations;
+};
+
+void hosting_init(struct control *control)
+{
+    control->membership->hosting = heap_alloc(sizeof *control->membership->hosting);
+    list_init(&control->membership->hosting->invitations);
+}
+
+/* ---- invitations ---- */
+
+/* Whoever starts at the address later would take a question that still waits there for an
+ * invitation, and join although nobody wants it any more, or wants it in another one's place. */
+static void stop_asking(struct node_invitation *invitation)
+{
+    struct cluster_address address;
+    if (invitation->control != NULL &&
+        cluster_address_set(&address, bytes_of_text(invitation->address)) == Q_OK) {
+        nonmembers_unsay(invitation->control->links, &address, PEER_WHO);
+    }
+    invitation->control = NULL;
+    list_remove(&invitation->link);
+}
+
+static void finish(struct node_invitation *invitation, int result, node_id id, const char *text)
+{
+    stop_asking(invitation);
+    invitation->result = result;
+    invitation->id = id;
+    (void)snprintf(invitation->text, sizeof invitation->text, "%s", text);
+    invitation->done(invitation);
+}
+
+static struct node_invitation *invitation_at(const struct control *control,
+                                             const struct cluster_address *address)
+{
+    const struct list *all = &control->membership->hosting->invitations;
+    for (struct list *link = all->next; link != all; link = link->next) {
+        struct node_invitation *invitation = LIST_ITEM(link, struct node_invitation, link);
+        if (strcmp(invitation->address, address->text) == 0) {
+            return invitation;
+        }
+    }
+    return NULL;
+}
+
+void node_invite(struct control *control, struct node_invitation *invitation, const char *address)
+{
+    Q_CHECK(invitation->done != NULL);
+    control->ctx->now_ms = control->ctx->env->monotonic_ms(control->ctx->env->context);
+    list_init(&invitation->link);
+    invitation->control = NULL;
+    struct cluster_address checked;
+    if (cluster_address_set(&checked, bytes_of_text(address)) != Q_OK) {
+        finish(invitation, Q_EINVAL, NODE_NONE, "the address must be HOST:PORT");
+        return;
+    }
+    if (!control->ctx->booted) {
+        finish(invitation, Q_EUNAVAILABLE, NODE_NONE,
+               "this node does not know its cluster yet, nothing was done; /status says what it "
+               "waits for");
+        return;
+    }
+    if (invitation_at(control, &checked) != NULL) {
+        finish(invitation, Q_EINVAL, NODE_NONE, "that node is being invited already");
+        return;
+    }
+    (void)snprintf(invitation->address, sizeof invitation->address, "%s", checked.text);
+    invitation->control = control;
+    invitation->ask_at_ms = control->ctx->now_ms;
+    invitation->until_ms = control->ctx->now_ms + NODE_INVITE_MS;
+    list_append(&control->membership->hosting->invitations, &invitation->link);
+}
+
+void node_invite_cancel(struct node_invitation *invitation)
+{
+    if (invitation->link.next != NULL) {
+        stop_asking(invitation);
+    }
+}
+
+static void ask_who(struct control *control, const struct node_invitation *invitation)
+{
+    struct cluster_address to;
+    struct cluster_address self;
+    const int err = cluster_address_set(&to, bytes_of_text(invitation->address));
+    const int self_err = cluster_address_set(&self, bytes_of_text(control->ctx->options.self));
+    Q_CHECK(err == Q_OK && self_err == Q_OK);
+    uint8_t body[2 * WHO_SIZE_MAX];
+    struct writer w = writer_of(body, sizeof body);
+    join_who_write(&w, &self);
+    if (node_has_version(control->ctx, CLUSTER_VERSION_2)) {
+        join_who_write(&w, &to);
+    }
+    Q_CHECK(!w.failed);
+    nonmembers_tell(control->links, &to, PEER_WHO, bytes_of(body, writer_size(&w)));
+}
+
+/* The invited node goes by another address than the operator has typed, a name for example. */
+static void follow_alias(struct control *control, const struct join_wish *asked)
+{
+    struct node_invitation *invitation = invitation_at(control, &asked->alias);
+    if (invitation != NULL) {
+        nonmembers_unsay(control->links, &asked->alias, PEER_WHO);
+        memcpy(invitation->address, asked->node.peer.text, sizeof invitation->address);
+    }
+}
+
+/* Whoever has the address and is neither leaving nor the one to be replaced. */
+static const struct cluster_node *newcomer_at(const struct node_context *ctx,
+                                              const struct node_invitation *invitation)
+{
+    const struct cluster_map *map = ctx->view.map;
+    for (size_t i = 0; i < map->node_count; i++) {
+        const struct cluster_node *member = &map->nodes[i];
+        if (strcmp(member->peer.text, invitation->address) == 0 &&
+            member->state != CLUSTER_NODE_REMOVING && member->id != invitation->replaces &&
+            member->replaces == invitation->replaces) {
+            return member;
+        }
+    }
+    return NULL;
+}
+
+/* The member may have lost its data directory, and an empty node may wait at its address. */
+static void await_answer(struct control *control, struct node_invitation *invitation, node_id id)
+{
+    const uint64_t now_ms = control->ctx->now_ms;
+    const uint64_t waited_ms = now_ms + NODE_INVITE_MS - invitation->until_ms;
+    if (links_silent_ms(control->links, id) <= waited_ms) {
+        finish(invitation, Q_OK, id, "");
+    } else if (waited_ms >= NODE_INVITE_MS / 2) {
+        char text[sizeof invitation->text];
+        (void)snprintf(text, sizeof text,
+                       "nothing was added: node %u has that address, and does not answer. If its "
+                       "data directory is lost, run quorate member replace %u %s",
+                       id, id, invitation->address);
+        finish(invitation, Q_EINVAL, NODE_NONE, text);
+    } else if (now_ms >= invitation->ask_at_ms) {
+        invitation->ask_at_ms = now_ms + INVITE_ASK_EVERY_MS;
+        liveness_ask(control->groups, id);
+        if (cluster_map_node(control->ctx->view.map, id)->state == CLUSTER_NODE_JOINING) {
+            /* It may have restarted before it got the map, and then has nobody to ask for it. */
+            ask_who(control, invitation);
+        }
+    }
+}
+
+static void tick_invitation(struct control *control, struct node_invitation *invitation)
+{
+    const struct cluster_node *member = newcomer_at(control->ctx, invitation);
+    if (member != NULL && invitation->needs_answer && !invitation->has_asked_who) {
+        await_answer(control, invitation, member->id);
+    } else if (member != NULL) {
+        finish(invitation, Q_OK, member->id, "");
+    } else if (control->ctx->now_ms >= invitation->until_ms) {
+        char text[JOIN_TEXT_MAX];
+        (void)snprintf(text, sizeof text,
+                       "nobody at %s asked to join within %u s: start quorate serve --join %s "
+                       "there, or --await-invite, on an empty data directory, and look whether the "
+                       "two nodes can reach each other's peer addresses",
+                       invitation->address, NODE_INVITE_MS / 1000, control->ctx->options.self);
+        finish(invitation, Q_EUNAVAILABLE, NODE_NONE, text);
+    } else if (control->ctx->now_ms >= invitation->ask_at_ms) {
+        invitation->ask_at_ms = control->ctx->now_ms + INVITE_ASK_EVERY_MS;
+        invitation->has_asked_who = true;
+        ask_who(control, invitation);
+    }
+}
+
+/* ---- wishes ---- */
+
+static void tell_answer(struct wish *wish)
+{
+    uint8_t body[JOIN_ANSWER_MAX];
+    struct writer w = writer_of(body, sizeof body);
+    join_answer_write(&w, &wish->answer);
+    Q_CHECK(!w.failed);
+    nonmembers_tell(wish->control->links, &wish->address, PEER_JOIN_ANSWER,
+                    bytes_of(body, writer_size(&w)));
+}
+
+static void refuse(struct wish *wish, int result, const char *text)
+{
+    struct control *control = wish->control;
+    wish->until_ms = control->ctx->now_ms + HOSTING_REFUSAL_MS;
+    wish->answer.nonce = wish->nonce;
+    (void)snprintf(wish->answer.text, sizeof wish->answer.text, "%s", text);
+    log_event(LOG_WARN, "join_refused", "address=\"%s\" reason=\"%s\"", wish->address.text, text);
+    tell_answer(wish);
+    struct node_invitation *invitation = invitation_at(control, &wish->address);
+    if (invitation != NULL && result == Q_EINVAL) {
+        finish(invitation, result, NODE_NONE, text);
+    }
+}
+
+static void changed(struct map_change *change)
+{
+    struct wish *wish = change->owner;
+    wish->is_under_way = false;
+    if (change->result == Q_OK || change->result == Q_ESTALE) {
+        wish->nonce = 0; /* It asks again, and is then looked at by the newer map. */
+        return;
+    }
+    if (change->result == Q_EINVAL && wish->replaces_leaver && !wish->was_retried) {
+        /* The member may have left first, and then the node's next request is a plain join. Another
+         * probe gives this node's map the time to show that. */
+        wish->was_retried = true;
+        wish->probed_ms = 0;
+        return;
+    }
+    refuse(wish, change->result, change->text);
+}
+
+/* The place of that directory, or a free one; NULL when there is none. */
+static struct wish *get_wish(struct control *control, const struct cluster_node *asked)
+{
+    struct wish *found = NULL;
+    for (size_t i = 0; i < HOSTING_WISHES_MAX; i++) {
+        struct wish *wish = &control->membership->hosting->wishes[i];
+        if (wish->nonce == asked->nonce) {
+            return wish;
+        }
+        const bool is_free =
+            wish->nonce == 0 || (!wish->is_under_way && wish->until_ms <= control->ctx->now_ms);
+        found = is_free && found == NULL ? wish : found;
+    }
+    if (found != NULL) {
+        *found = (struct wish){.control = control, .nonce = asked->nonce};
+    }
+    return found;
+}
+
+/* True when that directory has a place now, and nothing is said of it already. */
+static bool open_wish(struct control *control,
+                      const struct cluster_node *asked,
+                      struct wish **out_wish)
+{
+    struct wish *wish = get_wish(control, asked);
+    if (wish == NULL || wish->is_under_way) {
+        return false;
+    }
+    wish->address = asked->peer;
+    if (control->ctx->now_ms < wish->until_ms) {
+        tell_answer(wish);
+        return false;
+    }
+    wish->replaces_leaver = false;
+    *out_wish = wish;
+    return true;
+}
+
+static void run(struct wish *wish, const struct cluster_command *command)
+{
+    wish->is_under_way = true;
+    wish->change.done = changed;
+    wish->change.owner = wish;
+    router_change_map(wish->control->router, &wish->change, command, 0);
+}
+
+/* Silence means more where everybody is asked for signs of life all the time. */
+static uint32_t alive_ms(const struct node_context *ctx)
+{
+    return ctx->options.watch_ms > 0 ? HOSTING_WATCHED_MS : HOSTING_ALIVE_MS;
+}
+
+/* Is the member whose address it has certainly not there? Not heard of is not enough: in a large
+ * cluster two nodes may have nothing to say to each other for a while. */
+static bool is_vacant(struct control *control, struct wish *wish, node_id id)
+{
+    const uint64_t silent_ms = links_silent_ms(control->links, id);
+    const bool is_recent = silent_ms < alive_ms(control->ctx);
+    const bool has_answered =
+        wish->probed_ms != 0 && silent_ms < control->ctx->now_ms - wish->probed_ms;
+    /* A node that learns of its removal restarts empty at once, so it waits out the silence. */
+    if (is_recent && (has_answered || !wish->replaces_leaver)) {
+        char text[JOIN_TEXT_MAX];
+        (void)snprintf(text, sizeof text,
+                       "%s is the address of node %u, which was heard of less than %u s ago: if it "
+                       "still runs elsewhere, give this node an address of its own, or stop the "
+                       "other one",
+                       wish->address.text, id, alive_ms(control->ctx) / 1000);
+        refuse(wish, Q_EINVAL, text);
+        return false;
+    }
+    if (wish->probed_ms == 0 || control->ctx->now_ms - wish->probed_ms > 3 * HOSTING_PROBE_MS) {
+        about_ask(control, links_peer(control->links, id));
+        wish->probed_ms = control->ctx->now_ms;
+    }
+    return !is_recent && control->ctx->now_ms - wish->probed_ms >= HOSTING_PROBE_MS;
+}
+
+/* The member with that address: of one that is being replaced there and the one that does it, the
+ * latter. */
+static const struct cluster_node *holder_of(const struct cluster_map *map,
+                                            const struct cluster_address *address)
+{
+    const struct cluster_node *holder = NULL;
+    for (size_t i = 0; i < map->node_count; i++) {
+        if (cluster_address_compare(&map->nodes[i].peer, address) == 0) {
+            holder = &map->nodes[i];
+        }
+    }
+    return holder;
+}
+
+/* The listed node at that address was absent at the founding, and this is its first directory. */
+static bool may_take_seat(const struct node_context *ctx,
+                          const struct cluster_node *holder,
+                          const struct join_wish *asked)
+{
+    return holder != NULL && holder->nonce == cluster_vacant_nonce(holder->id) &&
+           holder->state != CLUSTER_NODE_REMOVING && asked->node.first_cell == 0 &&
+           node_has_version(ctx, CLUSTER_VERSION_2);
+}
+
+static void displaced(struct map_change *change)
+{
+    struct wish *wish = change->owner;
+    if (change->result == Q_EINVAL) {
+        changed(change);
+        return;
+    }
+    wish->is_under_way = false;
+    wish->nonce = 0; /* It asks again. */
+}
+
+/* An empty node at a member's address takes its place as soon as it has answered a probe there.
+ * False: the member itself answers, or this cluster does not go by probes. */
+static bool displace(struct wish *wish,
+                     const struct cluster_node *holder,
+                     const struct join_wish *asked)
+{
+    struct control *control = wish->control;
+    const enum displacement verdict =
+        asked->node.first_cell == 0 ? policy_displacement(control, holder) : DISPLACEMENT_NONE;
+    if (verdict == DISPLACEMENT_NONE) {
+        return false;
+    }
+    if (verdict == DISPLACEMENT_PENDING) {
+        wish->nonce = 0; /* It asks again. */
+        return true;
+    }
+    if (policy_waiting_text(control)[0] != '\0') {
+        wish->answer.nonce = wish->nonce;
+        (void)snprintf(wish->answer.text, sizeof wish->answer.text, "%s",
+                       policy_waiting_text(control));
+        tell_answer(wish);
+    }
+    const struct cluster_command command = {.kind = CLUSTER_COMMAND_DISPLACE,
+                                            .old = holder->id,
+                                            .made_for = holder->changed,
+                                            .node = asked->node};
+    wish->is_under_way = true;
+    wish->change.done = displaced;
+    wish->change.owner = wish;
+    router_change_map(control->router, &wish->change, &command, HOSTING_DISPLACE_MS);
+    return true;
+}
+
+/* The node answers an invitation that has failed or ended. That may have been for a replacement, so
+ * the node must not join as one more member. A new invitation takes effect at once. */
+static void turn_away_late_guest(struct wish *wish)
+{
+    wish->answer.nonce = wish->nonce;
+    (void)snprintf(wish->answer.text, sizeof wish->answer.text,
+                   "its invitation has ended; repeat quorate member add or quorate member replace");
+    tell_answer(wish);
+    wish->nonce = 0;
+}
+
+/* A node that is no member wants to be one. */
+static void let_in(struct control *control, const struct join_wish *asked)
+{
+    struct wish *wish = NULL;
+    if (!open_wish(control, &asked->node, &wish)) {
+        return;
+    }
+    const struct cluster_map *map = control->ctx->view.map;
+    const struct node_invitation *invitation = invitation_at(control, &asked->node.peer);
+    const struct cluster_node *holder = holder_of(map, &asked->node.peer);
+    struct cluster_command command = {
+        .kind = CLUSTER_COMMAND_JOIN, .made_for = map->version, .node = asked->node};
+    const struct cluster_node *old = asked->lost_disk ? holder : NULL;
+    if (invitation != NULL && invitation->replaces != NODE_NONE) {
+        old = cluster_map_node(map, invitation->replaces);
+    }
+    if ((old == NULL || old == holder) && may_take_seat(control->ctx, holder, asked)) {
+        command.kind = CLUSTER_COMMAND_UPDATE;
+        command.made_for = holder->changed;
+        command.node.id = holder->id;
+        run(wish, &command);
+        return;
+    }
+    if (old != NULL && old == holder && displace(wish, holder, asked)) {
+        return;
+    }
+    if (old != NULL) {
+        command.kind = CLUSTER_COMMAND_REPLACE;
+        command.old = old->id;
+        command.made_for = old->changed;
+        wish->replaces_leaver = old->state == CLUSTER_NODE_REMOVING &&
+                                (invitation == NULL || invitation->replaces == NODE_NONE);
+    }
+    /* The policy of a profile whose nodes join by their lists invites nodes by itself
+     * (compat/common/node/reservation.h). */
+    const bool expects_guests = control->ctx->options.joins_formed && control->policy != NULL;
+    if (old == NULL && invitation == NULL && asked->alias.text[0] != '\0' && !expects_guests) {
+        turn_away_late_guest(wish);
+        return;
+    }
+    const bool is_early = control->ctx->options.joins_need_users && map->user_count == 0;
+    if (old == NULL && (is_early || (invitation == NULL && control->ctx->options.invited_only))) {
+        wish->nonce = 0; /* It goes on asking, and may be let in later. */
+        return;
+    }
+    if (old == NULL || old != holder || is_vacant(control, wish, old->id)) {
+        run(wish, &command);
+    }
+}
+
+/* A member has another address or zone. */
+static void move(struct control *control,
+                 const struct cluster_node *member,
+                 const struct join_wish *asked)
+{
+    struct wish *wish = NULL;
+    if (!open_wish(control, &asked->node, &wish)) {
+        return;
+    }
+    struct cluster_command command = {
+        .kind = CLUSTER_COMMAND_UPDATE, .made_for = member->changed, .node = *member};
+    command.node.peer = asked->node.peer;
+    command.node.zone = asked->node.zone;
+    run(wish, &command);
+}
+
+static bool is_at_its_place(const struct cluster_node *member, const struct cluster_node *asked)
+{
+    return cluster_address_compare(&member->peer, &asked->peer) == 0 &&
+           strcmp(member->zone.text, asked->zone.text) == 0;
+}
+
+/* It repeats its wish until it has got this. */
+static void invite(struct control *control, const struct cluster_node *member)
+{
+    struct buf *out = links_send_begin(control->links, member->id, PEER_INVITE);
+    if (out == NULL) {
+        return;
+    }
+    struct writer w = writer_of(buf_reserve(out, INVITE_HEADER_SIZE), INVITE_HEADER_SIZE);
+    const struct join_invitation invitation = {.id = member->id, .nonce = member->nonce};
+    join_invitation_write(&w, &invitation);
+    Q_CHECK(!w.failed);
+    buf_added(out, writer_size(&w));
+    map_append(out, control->ctx->view.map, 0);
+    links_send_end(control->links, member->id);
+}
+
+/* One that has left the cluster, and was not there to hear it. */
+static void bid_farewell(struct control *control, const struct join_wish *asked)
+{
+    struct buf map = {0};
+    map_append(&map, control->ctx->view.map, 0);
+    nonmembers_tell(control->links, &asked->node.peer, PEER_MAP, buf_bytes(&map));
+    buf_deinit(&map);
+}
+
+static void refuse_version(struct control *control,
+                           const struct join_wish *asked,
+                           uint16_t required)
+{
+    struct wish *wish = NULL;
+    if (!open_wish(control, &asked->node, &wish)) {
+        return;
+    }
+    char text[JOIN_TEXT_MAX];
+    (void)snprintf(text, sizeof text,
+                   "the cluster is finalized at version %u, which the program at %s does not "
+                   "support: start it with the release that the members run",
+                   required, wish->address.text);
+    refuse(wish, Q_EINVAL, text);
+}
+
+/* Of a sender whose directory the map does not have. In an earlier epoch it may have been given a
+ * number that this map has never heard of. */
+static bool has_left(const struct cluster_map *map, node_id from, const struct peer_header *header)
+{
+    return cluster_map_is_gone(map, CLUSTER_GONE_NODE, from) ||
+           cluster_node_is_lost(cluster_map_node(map, from)) ||
+           cluster_epoch_of(header->map_version) < cluster_epoch_of(map->version);
+}
+
+/* The sender was admitted and removed before its invitation arrived. The map tells it so, and it
+ * restarts with a new nonce. Nodes of other clusters get a refusal that an operator acts on. */
+static bool must_start_over(const struct node_context *ctx, const struct join_wish *asked)
+{
+    return ctx->options.starts_over && node_has_version(ctx, CLUSTER_VERSION_5) &&
+           cluster_node_left_with(ctx->view.map, asked->node.nonce) != NODE_NONE;
+}
+
+void hosting_receive(struct control *control,
+                     node_id from,
+                     uint64_t cluster_id,
+                     const struct peer_header *header,
+                     struct reader *r)
+{
+    struct join_wish asked = {0};
+    join_wish_read(r, &asked);
+    if (!r->failed && !control->ctx->booted && asked.is_member &&
+        header->cluster_version >= CLUSTER_VERSION_5) {
+        joining_refer(control, cluster_id, &asked.node.peer);
+    }
+    /* Whoever wants to be let in belongs to no cluster yet, and has no number. */
+    const bool is_in_place = asked.is_member ? cluster_id == node_cluster_id(control->ctx)
+                                             : cluster_id == 0 && from == NODE_NONE;
+    if (r->failed || !control->ctx->booted || !is_in_place) {
+        return;
+    }
+    const uint16_t required = upgrade_required_version(control->links);
+    if (required > CLUSTER_VERSION_1 && header->cluster_version < required) {
+        refuse_version(control, &asked, required);
+        return;
+    }
+    const struct cluster_map *map = control->ctx->view.map;
+    const struct cluster_node *member = cluster_map_node_by_nonce(map, asked.node.nonce);
+    follow_alias(control, &asked);
+    if (member != NULL && member->id == from && links_peer(control->links, from) != NULL) {
+        peers_redirect(control->links, links_peer(control->links, from), &asked.node.peer,
+                       header->from_incarnation);
+    }
+    if (member != NULL && !is_at_its_place(member, &asked.node)) {
+        move(control, member, &asked);
+    } else if (member != NULL && !asked.is_member) {
+        invite(control, member);
+    } else if (member == NULL && !asked.is_member && must_start_over(control->ctx, &asked)) {
+        bid_farewell(control, &asked);
+    } else if (member == NULL && !asked.is_member) {
+        let_in(control, &asked);
+    } else if (member == NULL && has_left(map, from, header)) {
+        bid_farewell(control, &asked);
+    }
+}
+
+/* ---- time ---- */
+
+void hosting_tick(struct control *control)
+{
+    struct list *all = &control->membership->hosting->invitations;
+    struct list *link = all->next;
+    while (link != all) {
+        struct node_invitation *invitation = LIST_ITEM(link, struct node_invitation, link);
+        link = link->next;
+        tick_invitation(control, invitation);
+    }
+}
+
+uint64_t hosting_deadline(const struct control *control)
+{
+    uint64_t at = UINT64_MAX;
+    const struct list *all = &control->membership->hosting->invitations;
+    for (struct list *link = all->next; link != all; link = link->next) {
+        const struct node_invitation *invitation = LIST_ITEM(link, struct node_invitation, link);
+        at = invitation->ask_at_ms < at ? invitation->ask_at_ms : at;
+        at = invitation->until_ms < at ? invitation->until_ms : at;
+    }
+    return at;
+}
+
+void hosting_stop(struct control *control)
+{
+    for (size_t i = 0; i < HOSTING_WISHES_MAX; i++) {
+        router_change_map_cancel(control->router, &control->membership->hosting->wishes[i].change);
+    }
+    struct list *link = list_first(&control->membership->hosting->invitations);
+    while (link != NULL) {
+        finish(LIST_ITEM(link, struct node_invitation, link), Q_EUNAVAILABLE, NODE_NONE,
+               "this node is stopping");
+        link = list_first(&control->membership->hosting->invitations);
+    }
+    heap_free(control->membership->hosting);
+}

@@ -1,0 +1,63 @@
+/* Detects a split brain: two clusters that count the same node as a member.
+ *
+ * Empty nodes cannot know of a member that is down, so they may found a second cluster. If nodes
+ * merely dropped the messages of other clusters, both would take writes unnoticed
+ * (docs/internals/boot.md).
+ *
+ * From cluster version 3 on, a member sends a claim (core/cluster/boot/claim.h) over every new
+ * connection to a peer, and again each second until it hears that peer. Whoever is at the address:
+ *
+ *   - The member takes the cluster's age and verdicts from it.
+ *   - An empty node founds no cluster, and asks to take the member's place.
+ *   - A node of another cluster answers, so that both sides report it. If the claimant's cluster is
+ *     older, all nodes of the newer one refuse writes until the operator keeps one of the two.
+ */
+#ifndef Q_NODE_CONTROL_MEMBERSHIP_SPLIT_BRAIN_H
+#define Q_NODE_CONTROL_MEMBERSHIP_SPLIT_BRAIN_H
+
+#include "core/cluster/boot/claim.h"
+#include "node/links/peer_message.h"
+#include "node/parts.h"
+
+#define CLAIMS_EVERY_MS 1000
+/* Another cluster counts as in contact for so long after it was last heard. */
+#define CLAIMS_CONTACT_MS 5000
+/* A node that must stop spreads the operator's decision for so long first. */
+#define CLAIMS_FAREWELL_MS 1500
+/* An empty node counts as expected back for so long after a member last claimed or probed it. */
+#define CLAIMS_EXPECTED_MS 3000
+
+struct foreign_status {
+    uint64_t cluster_id;
+    struct cluster_address member; /* Empty = unknown. */
+    enum foreign_verdict verdict;
+    bool is_in_contact;
+};
+
+/* The other clusters that are in contact with this node, or keep it from taking writes. Returns
+ * their number. */
+size_t node_foreign_clusters(const struct control *control,
+                             struct foreign_status out[FOREIGN_CLUSTERS_MAX]);
+bool node_refuses_writes(const struct node_context *ctx);
+/* Of a node without a cluster: one has lately counted it as a member, so it is on its way back. */
+bool node_is_claimed(const struct control *control);
+/* The operator's decision, which binds only this node's cluster. With that cluster's own id it
+ * takes writes again. With the id of a foreign cluster all its nodes stop for good, and keep their
+ * data. Q_OK; Q_EINVAL or the error of the disk, with a text. The node must be booted. */
+int node_keep_cluster(struct control *control, uint64_t cluster_id, char *error, size_t error_size);
+
+/* Loads the age and the verdicts. Q_OK, or Q_EIO with a text. */
+int claims_start(struct control *control, char *error, size_t error_size);
+/* Of a booted node. */
+void claims_tick(struct control *control);
+uint64_t claims_deadline(const struct control *control);
+void claims_connected(struct control *control, node_id id);
+/* A member has claimed or probed this node, which has no cluster. */
+void claims_note_claimed(struct control *control);
+/* PEER_CLAIM, from whomever. */
+void claims_receive(struct control *control, node_id from, uint64_t cluster_id, struct reader *r);
+/* A message for a member of another cluster has arrived. Below cluster version 3 that cluster sends
+ * no claims, so the message stands for one. */
+void claims_infer(struct control *control, uint64_t cluster_id, const struct peer_header *header);
+
+#endif

@@ -1,0 +1,24 @@
+/* The file `clusters`: when this directory's cluster was founded, and its verdicts on other
+ * clusters (core/cluster/boot/claim.h). Format: docs/formats/identity.md. */
+#ifndef Q_NODE_CONTROL_MEMBERSHIP_SPLIT_BRAIN_FILE_H
+#define Q_NODE_CONTROL_MEMBERSHIP_SPLIT_BRAIN_FILE_H
+
+#include "core/cluster/boot/claim.h"
+#include "store/file.h"
+
+#define CLAIMS_PATH     "clusters"
+#define CLAIMS_PATH_NEW "clusters.new"
+
+/* Q_OK; Q_ENOTFOUND, also when the file is of another cluster, as after a recovery; Q_ECORRUPT;
+ * Q_EIO. */
+int claims_file_load(struct files *files,
+                     uint64_t cluster_id,
+                     uint64_t *out_founded_ms,
+                     struct foreign_clusters *out_foreign);
+/* Durable when it returns Q_OK. Q_EIO, Q_ENOSPC: the old content stays. */
+int claims_file_store(struct files *files,
+                      uint64_t cluster_id,
+                      uint64_t founded_ms,
+                      const struct foreign_clusters *foreign);
+
+#endif

@@ -1,0 +1,284 @@
+#include "node/control/rebalance/planner_driver.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "base/os/heap.h"
+#include "base/os/log.h"
+#include "core/cluster/planner/planner.h"
+#include "node/context/context.h"
+#include "node/control/rebalance/private.h"
+#include "node/control/rebalance/reconfiguration.h"
+#include "node/control/rebalance/refill_grace.h"
+#include "node/control/rebalance/resharding.h"
+#include "node/control/state.h"
+#include "node/groups/disk_space.h"
+#include "node/groups/groups.h"
+#include "node/links/peers.h"
+#include "node/raft/liveness.h"
+#include "node/raft/replica.h"
+#include "node/router/map_change.h"
+
+/* Without anything new. */
+#define PLAN_MS 1000
+/* After a newer map: several changes at a time are common. */
+#define PLAN_SOON_MS 50
+/* Of the time after which a node counts as dead: silent for so long, it is asked. */
+#define ASK_SHARE 4
+
+/* A command of the plan. */
+struct step {
+    struct planning *planning; /* Borrowed. */
+    struct map_change change;
+};
+
+struct planning {
+    struct control *control; /* Borrowed. */
+    uint64_t since_ms;       /* When this node began to lead group 0: till then it asked nobody. */
+    uint64_t plan_at_ms;     /* The next plan. */
+    uint64_t map_version;    /* Of the last. */
+    size_t stopped_count;    /* Nodes that it took for stopped. */
+    /* A plan has targets, and all members were asked for a sign of life at `probed_at_ms`. */
+    bool is_probing;
+    uint64_t probed_at_ms;
+    struct planner_view view;
+    struct planner_plan plan;
+    size_t open_count; /* Of the steps: without an answer. */
+    struct step steps[PLANNER_TARGETS_MAX];
+};
+
+static bool leads_root(const struct groups *groups)
+{
+    const struct replica *root = groups_replica(groups, CLUSTER_GROUP_ROOT);
+    return root != NULL && root->raft.role == RAFT_LEADER &&
+           root->raft.applied_index >= root->raft.term_start_index &&
+           !snapshot_is_installing(root) && !root->fence.is_up && root->machine.map->version > 0;
+}
+
+static bool is_replaced_at_once(const struct control *control, node_id id)
+{
+    const struct peer *peer =
+        control->ctx->options.replaces_stopped ? links_peer(control->links, id) : NULL;
+    return peer != NULL && peer_is_stopped(peer);
+}
+
+static size_t count_stopped(const struct control *control)
+{
+    size_t count = 0;
+    for (size_t i = 0;
+         control->ctx->options.replaces_stopped && i < links_peer_count(control->links); i++) {
+        count += peer_is_stopped(links_peer_at(control->links, i));
+    }
+    return count;
+}
+
+/* How this node sees the cluster. Whoever was not heard since then has been silent since then. */
+static void look_around(const struct control *control, uint64_t since_ms, struct planner_view *out)
+{
+    const struct cluster_map *map = control->ctx->view.map;
+    const uint32_t dead_ms = node_dead_after_ms(control->ctx);
+    const uint32_t replace_ms = control->ctx->options.replace_after_ms;
+    const uint32_t moves_max = control->ctx->options.moves_max;
+    *out = (struct planner_view){
+        .dead_after_ms = dead_ms,
+        .replace_after_ms = replace_ms == 0 || replace_ms > dead_ms ? replace_ms : dead_ms,
+        .moves_max = moves_max > 0 ? moves_max : PLANNER_MOVES_DEFAULT,
+        .ranks_ring_shards = control->ctx->options.replaces_stopped,
+    };
+    if (control->ctx->options.replaces_stopped && replace_ms == 0) {
+        out->replace_after_ms = UINT64_MAX;
+    }
+    for (size_t i = 0; i < map->node_count; i++) {
+        if (is_replaced_at_once(control, map->nodes[i].id)) {
+            out->silent_ms[i] = UINT64_MAX;
+            continue;
+        }
+        const uint64_t silent_ms = links_silent_ms(control->links, map->nodes[i].id);
+        const uint64_t most_ms = control->ctx->now_ms - since_ms;
+        out->silent_ms[i] = silent_ms < most_ms ? silent_ms : most_ms;
+        const struct peer *peer = links_peer(control->links, map->nodes[i].id);
+        out->refill_grace_ms[i] = peer != NULL ? peer->control->refill_grace_ms : 0;
+        out->is_disk_low[i] = node_disk_level(control->groups, map->nodes[i].id) != DISK_OK;
+    }
+}
+
+static void ask_the_silent(struct control *control)
+{
+    const struct cluster_map *map = control->ctx->view.map;
+    for (size_t i = 0; i < map->node_count; i++) {
+        const node_id id = map->nodes[i].id;
+        if (links_silent_ms(control->links, id) >= node_dead_after_ms(control->ctx) / ASK_SHARE) {
+            liveness_ask(control->groups, id);
+        }
+    }
+}
+
+static void answered(struct map_change *change)
+{
+    struct step *step = change->owner;
+    struct planning *planning = step->planning;
+    Q_CHECK(planning->open_count > 0);
+    planning->open_count--;
+    if (change->result == Q_EINVAL) {
+        log_event(LOG_WARN, "plan_refused", "reason=\"%s\"", change->text);
+    }
+    /* All else is seen in the map, by the next plan. */
+}
+
+static void propose(struct planning *planning, size_t at, const struct cluster_command *command)
+{
+    struct step *step = &planning->steps[at];
+    *step = (struct step){.planning = planning, .change = {.done = answered, .owner = step}};
+    planning->open_count++;
+    router_change_map(planning->control->router, &step->change, command, 0);
+}
+
+/* Until when an answer to the probe is still waited for; 0 when none is. A dead node gets a short
+ * time only, because every plan would wait for it. */
+static uint64_t probe_deadline(const struct planning *planning)
+{
+    const struct control *control = planning->control;
+    uint64_t until_ms = 0;
+    for (size_t i = 0; i < links_peer_count(control->links); i++) {
+        const struct peer *peer = links_peer_at(control->links, i);
+        const bool is_dead = peer_is_dead(control->links, peer->id);
+        const uint64_t at_ms =
+            planning->probed_at_ms +
+            (is_dead ? control->ctx->options.heartbeat_ms : control->ctx->options.election_max_ms);
+        if (peer->connected && peer->heard_at_ms < planning->probed_at_ms && at_ms > until_ms) {
+            until_ms = at_ms;
+        }
+    }
+    return until_ms;
+}
+
+static void probe(struct planning *planning)
+{
+    struct control *control = planning->control;
+    planning->is_probing = true;
+    planning->probed_at_ms = control->ctx->now_ms;
+    for (size_t i = 0; i < links_peer_count(control->links); i++) {
+        liveness_ask(control->groups, links_peer_at(control->links, i)->id);
+    }
+    planning->plan_at_ms = probe_deadline(planning);
+}
+
+static void make_plan(struct planning *planning)
+{
+    const struct control *control = planning->control;
+    const struct cluster_map *map = control->ctx->view.map;
+    look_around(control, planning->since_ms, &planning->view);
+    for (size_t i = 0; i < map->node_count && planning->is_probing; i++) {
+        const struct peer *peer = links_peer(control->links, map->nodes[i].id);
+        planning->view.is_unresponsive[i] =
+            peer != NULL && (!peer->connected || peer->heard_at_ms < planning->probed_at_ms);
+    }
+    planner_plan(map, &planning->view, &planning->plan);
+    planning->map_version = map->version;
+    planning->stopped_count = count_stopped(control);
+}
+
+static void carry_out(struct planning *planning)
+{
+    const struct cluster_map *map = planning->control->ctx->view.map;
+    const struct planner_plan *found = &planning->plan;
+    struct cluster_command command;
+    size_t count = 0;
+    for (size_t i = 0; i < found->leave_count && count < PLANNER_TARGETS_MAX; i++) {
+        planner_leave_command(found, map, i, &command);
+        log_event(LOG_INFO, "node_leaves", "node=%u", command.node.id);
+        propose(planning, count++, &command);
+    }
+    for (size_t i = 0; i < found->target_count && count < PLANNER_TARGETS_MAX; i++) {
+        planner_target_command(found, i, &command);
+        propose(planning, count++, &command);
+    }
+}
+
+/* Targets are proposed only from a plan that knows who answers now. An idle cluster is not asked.
+ */
+static void plan(struct planning *planning)
+{
+    make_plan(planning);
+    if (planning->plan.target_count > 0 && !planning->is_probing) {
+        probe(planning);
+        return;
+    }
+    planning->is_probing = false;
+    carry_out(planning);
+}
+
+void planning_turn(struct control *control)
+{
+    refill_grace_update(control);
+    if (!leads_root(control->groups)) {
+        if (control->rebalance->planning != NULL && control->rebalance->planning->open_count == 0) {
+            planning_stop(control);
+        }
+        return;
+    }
+    if (control->rebalance->planning == NULL) {
+        control->rebalance->planning = heap_alloc(sizeof *control->rebalance->planning);
+        control->rebalance->planning->control = control;
+        control->rebalance->planning->since_ms = control->ctx->now_ms;
+        control->rebalance->planning->plan_at_ms = control->ctx->now_ms + PLAN_MS;
+    }
+    struct planning *planning = control->rebalance->planning;
+    const bool is_news = control->ctx->view.map->version != planning->map_version ||
+                         count_stopped(control) != planning->stopped_count;
+    if (planning->is_probing) {
+        planning->plan_at_ms = probe_deadline(planning);
+    } else if (is_news && planning->plan_at_ms > control->ctx->now_ms + PLAN_SOON_MS) {
+        planning->plan_at_ms = control->ctx->now_ms + PLAN_SOON_MS;
+    }
+    if (control->ctx->now_ms < planning->plan_at_ms || planning->open_count > 0) {
+        return;
+    }
+    planning->plan_at_ms = control->ctx->now_ms + PLAN_MS;
+    ask_the_silent(control);
+    plan(planning);
+}
+
+uint64_t planning_deadline(const struct control *control)
+{
+    const struct planning *planning = control->rebalance->planning;
+    return planning == NULL || planning->open_count > 0 ? UINT64_MAX : planning->plan_at_ms;
+}
+
+void planning_stop(struct control *control)
+{
+    heap_free(control->rebalance->planning);
+    control->rebalance->planning = NULL;
+}
+
+void node_move_status(const struct control *control, struct node_move_status *out_status)
+{
+    *out_status = (struct node_move_status){0};
+    if (!control->ctx->booted) {
+        return;
+    }
+    const struct cluster_map *map = control->ctx->view.map;
+    struct planner_view *view = heap_alloc(sizeof *view);
+    struct planner_plan *plan_now = heap_alloc(sizeof *plan_now);
+    look_around(control, control->ctx->started_at_ms, view);
+    planner_plan(map, view, plan_now);
+    out_status->misplaced = plan_now->misplaced;
+    out_status->planned = plan_now->target_count;
+    heap_free(plan_now);
+    heap_free(view);
+    out_status->moving = cluster_shard_is_moving(&map->root);
+    for (size_t i = 0; i < map->shard_count; i++) {
+        out_status->moving += cluster_shard_is_moving(&map->shards[i]);
+    }
+}
+
+void rebalance_init(struct control *control)
+{
+    control->rebalance = heap_alloc(sizeof *control->rebalance);
+    placing_init(control);
+    resharding_init(control);
+}
+
+void rebalance_deinit(struct control *control)
+{
+    heap_free(control->rebalance);
+}

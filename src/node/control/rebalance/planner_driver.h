@@ -1,0 +1,37 @@
+/* Runs the planner (core/cluster/planner) at the leader of group 0, and proposes its changes.
+ *
+ * It plans when the map changes, and once a second. Overlapping plans would not see each other's
+ * moves, so the next one waits until all proposals are answered.
+ *
+ * The planner needs to know which nodes are alive. Any message from a node's current process
+ * counts, and idle nodes are pinged. No node counts as silent for longer than this process has run.
+ */
+#ifndef Q_NODE_CONTROL_REBALANCE_PLANNER_DRIVER_H
+#define Q_NODE_CONTROL_REBALANCE_PLANNER_DRIVER_H
+
+#include "node/parts.h"
+
+#include <stddef.h>
+#include <stdint.h>
+
+struct planning;
+
+void planning_turn(struct control *control);
+uint64_t planning_deadline(const struct control *control);
+void planning_stop(struct control *control);
+/* Allocate and free control->rebalance. */
+void rebalance_init(struct control *control);
+void rebalance_deinit(struct control *control);
+
+/* Where the cluster is on its way to where its replicas should be. */
+struct node_move_status {
+    size_t moving;    /* Groups that have a target they have not reached. */
+    size_t misplaced; /* Replicas on nodes that are to be empty, and those that are missing. */
+    /* Targets that would be set next: 0 and 0 moving = all is where it should be. */
+    size_t planned;
+};
+
+/* As this node knows it. Takes some milliseconds in a very large cluster. */
+void node_move_status(const struct control *control, struct node_move_status *out_status);
+
+#endif

@@ -1,0 +1,637 @@
+#include "node/control/rebalance/reconfiguration.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "base/mark.h"
+#include "base/os/heap.h"
+#include "base/os/log.h"
+#include "db/reply.h"
+#include "node/context/context.h"
+#include "node/control/health/lag.h"
+#include "node/control/rebalance/demotion.h"
+#include "node/control/rebalance/leader_transfer.h"
+#include "node/control/rebalance/private.h"
+#include "node/control/state.h"
+#include "node/groups/disk_space.h"
+#include "node/groups/groups.h"
+#include "node/links/links.h"
+#include "node/raft/follower_lag.h"
+#include "node/raft/log/archive_holds.h"
+#include "node/raft/replica.h"
+#include "node/router/map_change.h"
+#include "node/router/request/requests.h"
+
+/* Between two steps of a group. */
+#define STEP_MS 100
+/* When something was answered. Not at once: many groups may be under way, and all are looked at. */
+#define SOON_MS 20
+/* After what could not be done: the network, or the map, has to change first. */
+#define PAUSE_MS 500
+/* A look at the log that is older says nothing about how fast somebody catches up. */
+#define LOOK_MS_MAX 300
+/* A voter that has been silent for so long is not waited for, nor worth keeping. */
+#define LOST_VOTER_MS 2000
+/* For the answers to questions. */
+#define QUESTION_MS 2000
+/* How often those that might hand over are looked at. */
+#define ASTRAY_MS 500
+/* Of those, at one look: writes wait while leadership goes over. */
+#define HAND_OVERS_MAX 16
+/* The longest wait for an archiver, and the silence after which it counts as stopped. */
+#define ARCHIVE_WAIT_MS 30000
+
+enum job_state {
+    JOB_READY,
+    JOB_ASKS_MAP,  /* What is the newest version? */
+    JOB_ASKS_LEAD, /* Does this replica still lead? */
+    JOB_REPORTS
+};
+
+/* What is under way for one group. */
+/* A replica's part. */
+struct placing {
+    struct replica *replica; /* Borrowed. */
+    struct list link;        /* In struct placings: moving or astray. */
+    struct placing_job *job; /* Owned; while it is moving. */
+    raft_term led_term;      /* The term it leads in, or led last. */
+    struct leader_transfer transfer;
+    struct demotion demotion;
+};
+
+struct placing_job {
+    struct control *control;
+    struct replica *replica; /* Borrowed. */
+    enum job_state state;
+    struct node_request question;
+    struct map_change report;
+    uint64_t about;        /* The shard's entry that the question or report is about. */
+    raft_term about_term;  /* The term in which it was asked. */
+    raft_term map_term;    /* The term in which the map's version was read ... */
+    uint64_t map_version;  /* ... and what it was. */
+    raft_term led_term;    /* A majority confirmed this leader in this term ... */
+    uint64_t led_about;    /* ... after the shard's entry with this version was known here. */
+    uint64_t target_about; /* The version of the shard's entry with the present target, ... */
+    uint64_t target_at_ms; /* ... and when this leader first saw it. */
+    uint64_t wait_until_ms;
+    raft_index seen_commit; /* At the last look; 0 = there was none. */
+    uint64_t seen_at_ms;
+    raft_index recent_commit; /* A voter that lacks this entry is behind. */
+    uint64_t recent_until_ms;
+    raft_index archive_index; /* The new voters have the log from here on; 0 = not noted yet. */
+    uint64_t archive_until_ms;
+};
+
+static struct replica *replica_of(struct list *link)
+{
+    return LIST_ITEM(link, struct placing, link)->replica;
+}
+
+static const struct cluster_shard *shard_of(const struct replica *replica)
+{
+    return cluster_map_shard(replica->ctx->view.map, replica->group);
+}
+
+/* ---- sets of nodes ---- */
+
+static void insert_node(node_id *nodes, uint8_t *count, node_id id)
+{
+    size_t place = (*count)++;
+    while (place > 0 && nodes[place - 1] > id) {
+        nodes[place] = nodes[place - 1];
+        place--;
+    }
+    nodes[place] = id;
+}
+
+/* The configuration in which exactly these nodes vote. */
+static struct raft_configuration voters_only(const struct cluster_members *members)
+{
+    struct raft_configuration out = {0};
+    for (size_t i = 0; i < members->count; i++) {
+        insert_node(out.voters, &out.voter_count, members->nodes[i]);
+    }
+    return out;
+}
+
+static bool has_learner(const struct raft_configuration *configuration, node_id id)
+{
+    for (size_t i = 0; i < configuration->learner_count; i++) {
+        if (configuration->learners[i] == id) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* ---- the job ---- */
+
+static void drop_job(struct router *router, struct replica *replica)
+{
+    struct placing_job *job = replica->placing->job;
+    if (job == NULL) {
+        return;
+    }
+    /* A report that is under way may still be taken: it is true, or names an entry that is gone. */
+    router_change_map_cancel(router, &job->report);
+    if (job->state == JOB_ASKS_MAP || job->state == JOB_ASKS_LEAD) {
+        router_cancel(router, &job->question);
+    }
+    heap_free(job);
+    replica->placing->job = NULL;
+}
+
+static void next_step_at(struct control *control, uint64_t at_ms)
+{
+    if (at_ms < control->rebalance->placing.moving_at_ms) {
+        control->rebalance->placing.moving_at_ms = at_ms;
+    }
+}
+
+static void answered(struct placing_job *job, bool is_good)
+{
+    struct control *control = job->control;
+    job->state = JOB_READY;
+    job->wait_until_ms = is_good ? 0 : control->ctx->now_ms + PAUSE_MS;
+    next_step_at(control, control->ctx->now_ms + SOON_MS);
+}
+
+static struct reply_item first_item(struct bytes reply)
+{
+    struct reader r = reader_of(reply);
+    struct reply_item item = {.kind = REPLY_NIL};
+    (void)reply_read(&r, &item);
+    return item;
+}
+
+static void map_answered_version(struct node_request *request, struct bytes reply)
+{
+    struct placing_job *job = request->owner;
+    const struct reply_item item = first_item(reply);
+    if (item.kind == REPLY_INTEGER) {
+        job->map_term = job->about_term;
+        job->map_version = (uint64_t)item.integer;
+    }
+    answered(job, item.kind == REPLY_INTEGER);
+}
+
+static void lead_confirmed(struct node_request *request, struct bytes reply)
+{
+    struct placing_job *job = request->owner;
+    const struct raft *raft = &job->replica->raft;
+    const bool is_confirmed = first_item(reply).kind == REPLY_STATUS &&
+                              request->forwarded_to == NODE_NONE && raft->role == RAFT_LEADER &&
+                              raft->hard.term == job->about_term;
+    if (is_confirmed) {
+        job->led_term = job->about_term;
+        job->led_about = job->about;
+    }
+    answered(job, is_confirmed);
+}
+
+static void ask(struct placing_job *job, enum job_state state, const struct cluster_shard *shard)
+{
+    const bool is_map = state == JOB_ASKS_MAP;
+    job->state = state;
+    job->about = shard->changed;
+    job->about_term = job->replica->raft.hard.term;
+    job->question = (struct node_request){
+        .request = {.op = is_map ? OP_MAP_VERSION : OP_NOTHING, .level = LEVEL_LINEARIZABLE},
+        .timeout_ms = QUESTION_MS,
+        .done = is_map ? map_answered_version : lead_confirmed,
+        .owner = job,
+        .is_part = true,
+    };
+    request_submit(job->control->router, &job->question,
+                   is_map ? CLUSTER_GROUP_ROOT : job->replica->group);
+}
+
+static void report_answered(struct map_change *change)
+{
+    struct placing_job *job = change->owner;
+    const bool is_good = change->result == Q_OK;
+    if (is_good) {
+        job->map_version = change->version; /* It shows that nothing is moving any more. */
+    } else if (change->result == Q_ESTALE || change->result == Q_EINVAL) {
+        job->map_term = 0; /* There is a newer map than this node's. */
+    }
+    if (change->result == Q_EINVAL) {
+        log_event(LOG_WARN, "placed_refused",
+                  "group=%u reason=\"the cluster map refused the report of a replica move: %s\"",
+                  job->replica->group, change->text);
+    }
+    answered(job, is_good);
+}
+
+static void report(struct placing_job *job, const struct cluster_shard *shard)
+{
+    const struct cluster_command command = {
+        .kind = CLUSTER_COMMAND_PLACED,
+        .made_for = shard->changed,
+        .group = shard->group,
+        .epoch = shard->epoch,
+        .members = shard->target,
+    };
+    Q_MARK(PLACING_REPORTED);
+    job->state = JOB_REPORTS;
+    job->report.done = report_answered;
+    job->report.owner = job;
+    router_change_map(job->control->router, &job->report, &command, 0);
+}
+
+/* ---- steps ---- */
+
+/* Holds all that was committed at the last look, which was a moment ago and after it became a
+ * learner: it keeps up with what is written, and would not hold up commits as a voter. */
+static bool has_caught_up(const struct placing_job *job, node_id id)
+{
+    const struct raft *raft = &job->replica->raft;
+    const struct raft_progress *progress = raft_progress_of(raft, id);
+    const bool has_looked = job->seen_commit >= raft->configuration_index &&
+                            job->control->ctx->now_ms <= job->seen_at_ms + LOOK_MS_MAX;
+    return progress != NULL && progress->state == RAFT_REPLICATE && has_looked &&
+           progress->match_index >= job->seen_commit;
+}
+
+static void note_commit(struct placing_job *job)
+{
+    if (job->control->ctx->now_ms >= job->recent_until_ms) {
+        job->recent_commit = job->replica->raft.commit_index;
+        job->recent_until_ms = job->control->ctx->now_ms + LAG_MS_MAX;
+    }
+    job->seen_commit = job->replica->raft.commit_index;
+    job->seen_at_ms = job->control->ctx->now_ms;
+}
+
+static bool is_following(const struct placing_job *job, node_id id)
+{
+    const struct replica *replica = job->replica;
+    const struct raft_progress *progress = raft_progress_of(&replica->raft, id);
+    return id == replica->ctx->self || (progress != NULL && progress->state == RAFT_REPLICATE &&
+                                        links_silent_ms(job->control->links, id) < LOST_VOTER_MS);
+}
+
+/* Until a learner is ready to lead, it is worth less than a working voter. In place of a lost one,
+ * or of none, its log alone already adds fault tolerance. */
+static bool loses_working_voter(const struct placing_job *job,
+                                const struct raft_configuration *wanted)
+{
+    const struct raft_configuration *now = &job->replica->raft.configuration;
+    for (size_t i = 0; i < now->voter_count; i++) {
+        if (!raft_configuration_has_voter(wanted, now->voters[i]) &&
+            is_following(job, now->voters[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A move ends when its new replicas are ready to lead, or have failed. */
+static bool awaits_new_replica(const struct placing_job *job, const struct cluster_shard *shard)
+{
+    const struct replica *replica = job->replica;
+    for (size_t i = 0; i < shard->target.count; i++) {
+        const node_id id = shard->target.nodes[i];
+        if (id != replica->ctx->self && !cluster_members_have(&shard->replicas, id) &&
+            is_following(job, id) && !follower_is_ready(replica, id)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The configuration to go over to. False when somebody has to catch up first. */
+static bool next_members(const struct placing_job *job,
+                         const struct raft_configuration *wanted,
+                         struct raft_configuration *out)
+{
+    const struct raft_configuration *now = &job->replica->raft.configuration;
+    *out = *now;
+    out->learner_count = 0;
+    memset(out->learners, 0, sizeof out->learners);
+    bool have_caught_up = true;
+    for (size_t i = 0; i < wanted->voter_count; i++) {
+        const node_id id = wanted->voters[i];
+        if (!raft_configuration_has_voter(now, id)) {
+            insert_node(out->learners, &out->learner_count, id);
+            have_caught_up = have_caught_up && has_learner(now, id) && has_caught_up(job, id) &&
+                             raft_progress_of(&job->replica->raft, id)->match_index >=
+                                 job->replica->placing->demotion.granted_index;
+            have_caught_up = have_caught_up && (follower_is_ready(job->replica, id) ||
+                                                !loses_working_voter(job, wanted));
+        }
+    }
+    if (!raft_configuration_equal(out, now)) {
+        Q_MARK(PLACING_LEARNERS);
+        return true; /* Learners come, or go. */
+    }
+    *out = *wanted;
+    Q_MARK_IF(PLACING_JOINT, have_caught_up);
+    return have_caught_up;
+}
+
+/* A joint configuration needs a majority of the new voters, and cannot be taken back without it.
+ * They must have answered since this leader saw the target, because one may have just died.
+ * They must also keep up, because a full node answers but may refuse entries. */
+static bool could_commit(const struct placing_job *job, const struct raft_configuration *next)
+{
+    const struct replica *replica = job->replica;
+    const bool is_adding_learners = next->learner_count > 0;
+    const uint64_t since_ms = is_adding_learners ? 0 : job->target_at_ms;
+    const raft_index needed = is_adding_learners ? 0 : job->recent_commit;
+    const struct node_context *ctx = replica->ctx;
+    size_t heard = 0;
+    for (size_t i = 0; i < next->voter_count; i++) {
+        const struct raft_progress *progress = raft_progress_of(&replica->raft, next->voters[i]);
+        heard += next->voters[i] == ctx->self ||
+                 (progress != NULL && progress->heard_at_ms > since_ms &&
+                  progress->match_index >= needed &&
+                  ctx->now_ms < progress->heard_at_ms + ctx->options.election_min_ms);
+    }
+    return 2 * heard > next->voter_count;
+}
+
+/* A refill can take hours, so pins and evictions do not wait for it. Before cluster version 4 a
+ * change of leader would restart its snapshot. */
+static void hand_over_during_refill(struct control *control, struct replica *replica)
+{
+    const struct cluster_shard *shard = shard_of(replica);
+    if (node_has_version(control->ctx, CLUSTER_VERSION_4) &&
+        leader_is_ordered_away(control, shard)) {
+        /* If no transfer begins, the next step tries again. */
+        (void)leader_transfer_try(control, &replica->placing->transfer, replica, shard);
+    }
+}
+
+/* The new voters lack the entries before their snapshots, and the old ones may leave the cluster
+ * as soon as the move is over. */
+static bool awaits_archive(struct placing_job *job, const struct raft_configuration *next)
+{
+    const struct replica *replica = job->replica;
+    for (size_t i = 0; i < next->voter_count; i++) {
+        if (raft_configuration_has_voter(&replica->raft.configuration, next->voters[i])) {
+            job->archive_index = 0;
+            return false;
+        }
+    }
+    const raft_index archived =
+        archive_holds_recent_index(replica->groups, replica->group, ARCHIVE_WAIT_MS);
+    if (job->archive_index == 0 && archived < replica->raft.commit_index) {
+        job->archive_index = replica->raft.commit_index;
+        job->archive_until_ms = replica->ctx->now_ms + ARCHIVE_WAIT_MS;
+        log_event(LOG_INFO, "move_awaits_archive", "group=%u index=%llu", replica->group,
+                  (unsigned long long)job->archive_index);
+    }
+    return archived < job->archive_index && replica->ctx->now_ms < job->archive_until_ms;
+}
+
+static void take_step(struct placing_job *job, const struct raft_configuration *wanted)
+{
+    struct replica *replica = job->replica;
+    struct node_context *ctx = replica->ctx;
+    struct raft_configuration next;
+    const bool may_go = next_members(job, wanted, &next) && !awaits_archive(job, &next);
+    note_commit(job);
+    if (!may_go) {
+        hand_over_during_refill(job->control, replica);
+        return;
+    }
+    raft_wake(&replica->raft, ctx->now_ms);
+    if (!could_commit(job, &next)) {
+        replica_touch(replica); /* A group that was quiet sends heartbeats again. */
+        return;
+    }
+    raft_index index = 0;
+    const int err = replica_change_members(replica, &next, &index);
+    if (err == Q_OK) {
+        log_event(LOG_INFO, "members_change", "group=%u voters=%u learners=%u index=%llu",
+                  replica->group, next.voter_count, next.learner_count, (unsigned long long)index);
+    }
+    /* Anything else passes: another change, or a transfer, is under way, or somebody lags. */
+}
+
+/* Exactly the wanted nodes are members, and nobody can decide otherwise any more. */
+static bool is_placed(const struct raft *raft, const struct raft_configuration *wanted)
+{
+    const struct raft_configuration *now = &raft->configuration;
+    return raft->configuration_index <= raft->commit_index && raft_configuration_equal(now, wanted);
+}
+
+/* The map of this node is as new as the one that any earlier leader of the group has acted on. */
+static bool map_is_fresh(const struct placing_job *job)
+{
+    const struct replica *replica = job->replica;
+    return job->map_term == replica->raft.hard.term &&
+           replica->ctx->view.map->version >= job->map_version;
+}
+
+static bool may_act(const struct replica *replica)
+{
+    const struct raft *raft = &replica->raft;
+    return raft->commit_index >= raft->term_start_index && raft->transfer_target == NODE_NONE &&
+           !snapshot_is_installing(replica) && !replica->fence.is_up;
+}
+
+/* Is the group on its way, or not what the map wants? */
+static bool is_due(const struct replica *replica, const struct cluster_shard *shard)
+{
+    const struct raft_configuration wanted = voters_only(&shard->target);
+    return cluster_shard_is_moving(shard) ||
+           demotion_is_pending(&replica->placing->demotion, replica) ||
+           !raft_configuration_equal(&replica->raft.configuration, &wanted);
+}
+
+static void step(struct control *control, struct replica *replica)
+{
+    struct placing_job *job = replica->placing->job;
+    const struct raft *raft = &replica->raft;
+    const struct cluster_shard *shard = shard_of(replica);
+    if (raft->role != RAFT_LEADER || shard == NULL || !is_due(replica, shard)) {
+        placing_look(control, replica);
+        return;
+    }
+    if (job->target_about != shard->changed) {
+        job->target_about = shard->changed;
+        job->target_at_ms = replica->ctx->now_ms;
+    }
+    if (job->state != JOB_READY || replica->ctx->now_ms < job->wait_until_ms || !may_act(replica)) {
+        return;
+    }
+    if (job->map_term != raft->hard.term) {
+        ask(job, JOB_ASKS_MAP, shard);
+        return;
+    }
+    const struct raft_configuration wanted = voters_only(&shard->target);
+    if (!map_is_fresh(job)) {
+        Q_MARK(PLACING_WAITS_FOR_MAP);
+        return; /* It is on its way. */
+    }
+    const bool is_settled = raft->configuration_index <= raft->commit_index &&
+                            !raft_configuration_is_joint(&raft->configuration);
+    if (is_settled && demotion_step(&replica->placing->demotion, control, replica)) {
+        return;
+    }
+    if (is_placed(raft, &wanted) && !cluster_shard_is_moving(shard)) {
+        return; /* Only a demotion is pending. */
+    }
+    if (is_placed(raft, &wanted)) {
+        if (awaits_new_replica(job, shard)) {
+            hand_over_during_refill(control, replica);
+        } else if (job->led_term != raft->hard.term || job->led_about != shard->changed) {
+            ask(job, JOB_ASKS_LEAD, shard);
+        } else {
+            report(job, shard);
+        }
+    } else if (is_settled) {
+        take_step(job, &wanted);
+    }
+}
+
+/* ---- leaders in the wrong place ---- */
+
+static void hand_over(struct control *control, struct replica *replica)
+{
+    struct placings *all = &control->rebalance->placing;
+    const struct cluster_shard *shard = shard_of(replica);
+    if (replica->raft.role != RAFT_LEADER || shard == NULL || is_due(replica, shard) ||
+        !leader_is_misplaced(control, shard)) {
+        placing_look(control, replica);
+    } else if (all->hand_overs < HAND_OVERS_MAX && may_act(replica)) {
+        all->hand_overs +=
+            leader_transfer_try(control, &replica->placing->transfer, replica, shard);
+    }
+}
+
+/* ---- who needs what ---- */
+
+void placing_init(struct control *control)
+{
+    list_init(&control->rebalance->placing.moving);
+    list_init(&control->rebalance->placing.astray);
+    control->rebalance->placing.moving_at_ms = UINT64_MAX;
+    control->rebalance->placing.astray_at_ms = UINT64_MAX;
+}
+
+static void make_job(struct control *control, struct replica *replica)
+{
+    if (replica->placing->job == NULL) {
+        replica->placing->job = heap_alloc(sizeof *replica->placing->job);
+        replica->placing->job->replica = replica;
+        replica->placing->job->control = control;
+    }
+}
+
+void placing_look(struct control *control, struct replica *replica)
+{
+    struct placings *all = &control->rebalance->placing;
+    const struct cluster_shard *shard = shard_of(replica);
+    const bool leads = replica->raft.role == RAFT_LEADER && shard != NULL;
+    list_remove(&replica->placing->link);
+    if (leads && is_due(replica, shard)) {
+        make_job(control, replica);
+        list_append(&all->moving, &replica->placing->link);
+        next_step_at(control, control->ctx->now_ms + SOON_MS);
+        return;
+    }
+    drop_job(control->router, replica);
+    if (leads && leader_is_misplaced(control, shard)) {
+        list_append(&all->astray, &replica->placing->link);
+        if (all->astray_at_ms == UINT64_MAX) {
+            all->astray_at_ms = control->ctx->now_ms + ASTRAY_MS;
+        }
+    }
+}
+
+void placing_ask_to_drop(struct control *control,
+                         struct replica *replica,
+                         node_id from,
+                         const struct drop_message *request)
+{
+    demotion_ask(&replica->placing->demotion, replica, from, request);
+    placing_look(control, replica);
+}
+
+void placing_enter(struct replica *replica)
+{
+    replica->placing = heap_alloc(sizeof *replica->placing);
+    replica->placing->replica = replica;
+    list_init(&replica->placing->link);
+}
+
+void placing_leave(struct control *control, struct replica *replica)
+{
+    list_remove(&replica->placing->link);
+    drop_job(control->router, replica);
+    heap_free(replica->placing);
+    replica->placing = NULL;
+}
+
+void placing_role_changed(struct control *control, struct replica *replica)
+{
+    const struct raft *raft = &replica->raft;
+    if (raft->role == RAFT_LEADER && replica->placing->led_term != raft->hard.term) {
+        replica->placing->led_term = raft->hard.term;
+        replica->placing->transfer.led_since_ms = control->ctx->now_ms;
+    }
+    placing_look(control, replica);
+}
+
+void placing_follow_map(struct control *control)
+{
+    for (size_t i = 0; i < groups_replica_count(control->groups); i++) {
+        if (groups_replica_at(control->groups, i)->raft.role == RAFT_LEADER) {
+            placing_look(control, groups_replica_at(control->groups, i));
+        }
+    }
+}
+
+/* Each of the list once, whatever they do to it: they come in again at its end, or not at all. */
+static void for_all(struct control *control,
+                    struct list *list,
+                    void (*act)(struct control *control, struct replica *replica))
+{
+    struct list now;
+    list_init(&now);
+    struct list *link = list_first(list);
+    while (link != NULL) {
+        list_remove(link);
+        list_append(&now, link);
+        link = list_first(list);
+    }
+    link = list_first(&now);
+    while (link != NULL) {
+        list_remove(link);
+        list_append(list, link);
+        act(control, replica_of(link));
+        link = list_first(&now);
+    }
+}
+
+void placing_turn(struct control *control)
+{
+    struct placings *all = &control->rebalance->placing;
+    slow_disk_turn(control);
+    if (all->is_stale) {
+        all->is_stale = false;
+        placing_follow_map(control);
+    }
+    if (control->ctx->now_ms >= all->moving_at_ms) {
+        all->moving_at_ms =
+            list_is_empty(&all->moving) ? UINT64_MAX : control->ctx->now_ms + STEP_MS;
+        for_all(control, &all->moving, step);
+    }
+    if (control->ctx->now_ms >= all->astray_at_ms) {
+        all->astray_at_ms =
+            list_is_empty(&all->astray) ? UINT64_MAX : control->ctx->now_ms + ASTRAY_MS;
+        all->hand_overs = 0;
+        for_all(control, &all->astray, hand_over);
+    }
+}
+
+uint64_t placing_deadline(const struct control *control)
+{
+    const struct placings *all = &control->rebalance->placing;
+    const uint64_t at_ms =
+        all->moving_at_ms < all->astray_at_ms ? all->moving_at_ms : all->astray_at_ms;
+    const uint64_t disk_ms = slow_disk_deadline(control);
+    return disk_ms < at_ms ? disk_ms : at_ms;
+}

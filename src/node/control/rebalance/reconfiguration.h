@@ -1,0 +1,53 @@
+/* Reconfiguration: a group's leader moves its Raft membership to the target in the cluster map.
+ *
+ * Making an empty node a voter at once would weaken the group until that node has caught up. So new
+ * nodes begin as learners. When they hold what was recently committed, one joint change promotes
+ * them and removes the old voters (Raft dissertation, chapter 4). Once that is committed, the
+ * leader reports PLACED to group 0, which makes the target the shard's replicas. A cancelled move
+ * is just another target, and group 0 is moved in the same way.
+ *
+ * A leader may know an older map than its predecessor did, and would undo what that one has done
+ * and reported. So it takes no step before it has read the map's version, in its own term, from
+ * group 0's leader, and has a map that is not older. And it reports only after a majority has
+ * confirmed it as leader since it learned of the target: a placement that was reported stays until
+ * the shard's entry in the map has changed, and names that entry's version.
+ *
+ * A leader that is not the first of its shard's replicas hands over to that one, for balance, when
+ * nothing else is to be done.
+ *
+ * Groups that need something are in a list; the others cost nothing.
+ */
+#ifndef Q_NODE_CONTROL_REBALANCE_RECONFIGURATION_H
+#define Q_NODE_CONTROL_REBALANCE_RECONFIGURATION_H
+
+#include "base/ids.h"
+#include "base/list.h"
+#include "core/raft/log.h"
+#include "node/parts.h"
+
+#include <stddef.h>
+#include <stdint.h>
+
+struct drop_message;
+struct replica;
+
+void placing_init(struct control *control);
+/* The replica is new; before anything else of it here. */
+void placing_enter(struct replica *replica);
+/* Raft said so. */
+void placing_role_changed(struct control *control, struct replica *replica);
+/* The replica's role, or the map's entry of its group, has changed. */
+void placing_look(struct control *control, struct replica *replica);
+/* A follower asks to drop its copy (demotion.h). */
+void placing_ask_to_drop(struct control *control,
+                         struct replica *replica,
+                         node_id from,
+                         const struct drop_message *request);
+/* The node's map has changed. */
+void placing_follow_map(struct control *control);
+/* The replica goes. */
+void placing_leave(struct control *control, struct replica *replica);
+void placing_turn(struct control *control);
+uint64_t placing_deadline(const struct control *control);
+
+#endif

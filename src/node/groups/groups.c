@@ -1,0 +1,327 @@
+/* Which groups there are, and which of them are here: what the cluster map says
+ * (node/context/view), as this node lives by it.
+ */
+#include "node/groups/groups.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "base/mark.h"
+#include "base/os/heap.h"
+#include "db/machine/memory/long_entry.h"
+#include "node/context/context.h"
+#include "node/groups/changes.h"
+#include "node/groups/disk_space.h"
+#include "node/links/peers.h"
+#include "node/raft/checksum/checksum.h"
+#include "node/raft/liveness.h"
+#include "node/raft/log/archive_holds.h"
+#include "node/raft/log/log_sender.h"
+#include "node/raft/private.h"
+#include "node/raft/replica.h"
+
+bool groups_wants_replica(const struct node_context *ctx, group_id group)
+{
+    const struct cluster_shard *shard = cluster_map_shard(ctx->view.map, group);
+    return shard != NULL && (cluster_members_have(&shard->replicas, ctx->self) ||
+                             cluster_members_have(&shard->target, ctx->self));
+}
+
+bool groups_keeps_replica(const struct node_context *ctx, group_id group)
+{
+    const struct cluster_shard *shard = cluster_map_shard(ctx->view.map, group);
+    return groups_wants_replica(ctx, group) ||
+           (shard != NULL && cluster_members_have(&shard->abandoned, ctx->self));
+}
+
+node_id groups_guess_leader(const struct groups *groups, group_id group, uint64_t salt)
+{
+    const struct cluster_shard *shard = cluster_map_shard(groups->ctx->view.map, group);
+    const size_t count = shard != NULL ? shard->replicas.count : 0;
+    node_id best = NODE_NONE;
+    int best_chance = 0;
+    for (size_t i = 0; i < count; i++) {
+        const node_id id = shard->replicas.nodes[(salt + i) % count];
+        const struct peer *peer = links_peer(groups->links, id);
+        const int chance = peer != NULL ? 1 + peer->connected + peer_answers(groups->ctx, peer) : 0;
+        if (chance > best_chance) {
+            best = id;
+            best_chance = chance;
+        }
+    }
+    return best;
+}
+
+/* ---- the table ---- */
+
+struct groups *groups_new(struct node_context *ctx,
+                          struct links *links,
+                          struct groups_events events)
+{
+    struct groups *groups = heap_alloc(sizeof *groups);
+    groups->ctx = ctx;
+    groups->links = links;
+    disk_space_init(groups);
+    snapshots_init(groups);
+    list_init(&groups->streams);
+    list_init(&groups->streams_wanted);
+    list_init(&groups->checks_due);
+    list_init(&groups->checksums);
+    list_init(&groups->reports);
+    list_init(&groups->fenced);
+    list_init(&groups->dirty);
+    list_init(&groups->saving);
+    list_init(&groups->batches);
+    list_init(&groups->linger.replicas);
+    list_init(&groups->linger.peers);
+    list_init(&groups->kept_outcomes);
+    liveness_init(groups);
+    log_sender_init(groups);
+    archive_holds_init(groups);
+    list_init(&groups->message_memory.records);
+    list_init(&groups->change_memory.blocks);
+    groups->change_memory.notifications = notifications_new();
+    const size_t changes_max = groups->ctx->options.changes_bytes_max;
+    groups->change_memory.bytes_max = changes_max > 0 ? changes_max : CHANGES_BYTES_MAX;
+    groups->events = events;
+    return groups;
+}
+
+void groups_free(struct groups *groups)
+{
+    Q_CHECK(groups->replica_count == 0);
+    disk_space_deinit(groups);
+    snapshots_deinit(groups);
+    groups_free_routes(groups);
+    log_sender_deinit(groups);
+    archive_holds_deinit(groups);
+    heap_free(groups->log_tails.items);
+    outcomes_expire(groups, UINT64_MAX);
+    timer_heap_deinit(&groups->timers);
+    buf_deinit(&groups->replies);
+    long_entry_free(groups->long_entry);
+    notifications_free(groups->change_memory.notifications);
+    heap_free(groups->replicas);
+    heap_free(groups->routes);
+    heap_free(groups->trace);
+    heap_free(groups);
+}
+
+static void add_route(struct groups *groups, group_id group, bool is_leaderless)
+{
+    const size_t place = route_place(groups, group);
+    if (place < groups->route_count && groups->routes[place]->group == group) {
+        return;
+    }
+    struct route *route = heap_alloc(sizeof *route);
+    route->group = group;
+    route->is_leaderless = is_leaderless;
+    groups->events.route_added(route);
+    memmove(groups->routes + place + 1, groups->routes + place,
+            (groups->route_count - place) * sizeof *groups->routes);
+    groups->routes[place] = route;
+    groups->route_count++;
+}
+
+void groups_add_routes(struct groups *groups)
+{
+    const struct cluster_map *map = groups->ctx->view.map;
+    const size_t room = groups->route_count + 1 + map->shard_count;
+    groups->routes = heap_realloc(groups->routes, room * sizeof *groups->routes);
+    groups->replicas = heap_realloc(groups->replicas, room * sizeof *groups->replicas);
+    add_route(groups, CLUSTER_GROUP_ROOT, false);
+    for (size_t i = 0; i < map->shard_count; i++) {
+        const struct cluster_keyspace *keyspace =
+            cluster_map_keyspace(map, map->shards[i].keyspace);
+        add_route(groups, map->shards[i].group, keyspace->engine == CLUSTER_ENGINE_LEADERLESS);
+    }
+}
+
+void groups_free_routes(struct groups *groups)
+{
+    while (groups->route_count > 0) {
+        groups_free_route(groups, groups->route_count - 1);
+    }
+}
+
+void groups_free_route(struct groups *groups, size_t place)
+{
+    groups->events.route_freed(groups->routes[place]);
+    heap_free(groups->routes[place]);
+    groups->route_count--;
+    memmove(groups->routes + place, groups->routes + place + 1,
+            (groups->route_count - place) * sizeof *groups->routes);
+}
+
+size_t groups_route_count(const struct groups *groups)
+{
+    return groups->route_count;
+}
+
+struct route *groups_route_at(const struct groups *groups, size_t place)
+{
+    Q_CHECK(place < groups->route_count);
+    return groups->routes[place];
+}
+
+size_t groups_replica_count(const struct groups *groups)
+{
+    return groups->replica_count;
+}
+
+struct replica *groups_replica_at(const struct groups *groups, size_t place)
+{
+    Q_CHECK(place < groups->replica_count);
+    return groups->replicas[place];
+}
+
+size_t route_place(const struct groups *groups, group_id group)
+{
+    size_t low = 0;
+    size_t high = groups->route_count;
+    while (low < high) {
+        const size_t middle = (low + high) / 2;
+        if (groups->routes[middle]->group < group) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low;
+}
+
+struct route *groups_route(const struct groups *groups, group_id group)
+{
+    /* A request asks some eight times. Until a group goes, its number is its place. */
+    if (group < groups->route_count && groups->routes[group]->group == group) {
+        return groups->routes[group];
+    }
+    const size_t place = route_place(groups, group);
+    const bool is_there = place < groups->route_count && groups->routes[place]->group == group;
+    return is_there ? groups->routes[place] : NULL;
+}
+
+struct replica *groups_replica(const struct groups *groups, group_id group)
+{
+    const struct route *route = groups_route(groups, group);
+    return route != NULL ? route->replica : NULL;
+}
+
+struct leaderless_replica *groups_leaderless(const struct groups *groups, group_id group)
+{
+    const struct route *route = groups_route(groups, group);
+    return route != NULL ? route->leaderless : NULL;
+}
+
+bool group_is_leaderless(const struct groups *groups, group_id group)
+{
+    const struct route *route = groups_route(groups, group);
+    return route != NULL && route->is_leaderless;
+}
+
+void groups_add(struct groups *groups, struct replica *replica)
+{
+    struct route *route = groups_route(groups, replica->group);
+    Q_CHECK(route != NULL && route->replica == NULL);
+    groups->has_taken_part = node_takes_part(groups);
+    route->replica = replica;
+    route->announced = NODE_NONE; /* No notice updates it from now on. */
+    size_t place = groups->replica_count++;
+    while (place > 0 && groups->replicas[place - 1]->group > replica->group) {
+        groups->replicas[place] = groups->replicas[place - 1];
+        place--;
+    }
+    groups->replicas[place] = replica;
+    replica_note_log(replica);
+    replica_touch(replica);
+}
+
+/* With resume_alone the node goes on when the grace period is over. The Raft group itself stays
+ * silent until a majority has answered: it could commit nothing without one. */
+static bool lets_node_take_part(const struct replica *replica)
+{
+    const struct node_context *ctx = replica->ctx;
+    return replica->resume.is_done ||
+           (ctx->options.resume_alone && ctx->now_ms >= replica->resume.grace_until_ms);
+}
+
+void groups_take_out(struct groups *groups, struct replica *replica)
+{
+    snapshot_send_leave(replica);
+    snapshot_receive_leave(replica);
+    checks_leave(replica);
+    list_remove(&replica->fence.link);
+    liveness_leave(replica);
+    log_sender_leave(replica);
+    groups_route(groups, replica->group)->replica = NULL;
+    size_t place = 0;
+    while (groups->replicas[place] != replica) {
+        place++;
+    }
+    groups->replica_count--;
+    memmove(groups->replicas + place, groups->replicas + place + 1,
+            (groups->replica_count - place) * sizeof(struct replica *));
+}
+
+bool groups_any_takes_part(const struct groups *groups)
+{
+    size_t place = 0;
+    while (place < groups->replica_count && !lets_node_take_part(groups->replicas[place])) {
+        place++;
+    }
+    return place < groups->replica_count || place == 0 || groups->has_taken_part;
+}
+
+bool groups_take_part(const struct groups *groups)
+{
+    for (size_t i = 0; i < groups->replica_count && !groups->has_taken_part; i++) {
+        if (!lets_node_take_part(groups->replicas[i])) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool node_takes_part(const struct groups *groups)
+{
+    return groups->ctx->booted && groups_take_part(groups);
+}
+
+int groups_delete_rows(struct node_context *ctx, group_id group)
+{
+    struct storage_key from;
+    struct storage_key to;
+    storage_key_space(&from, group, SPACE_META);
+    storage_key_space(&to, group, SPACE_END);
+    const struct engine_operation operation = {
+        .kind = ENGINE_DELETE_RANGE,
+        .key = storage_key_bytes(&from),
+        .value = storage_key_bytes(&to),
+    };
+    return ctx->engine->ops->write(ctx->engine, &operation, 1);
+}
+
+uint64_t groups_log_bytes(const struct groups *groups)
+{
+    return groups->log_bytes;
+}
+
+void groups_peer_added(struct peer *peer)
+{
+    peer->raft = heap_alloc(sizeof *peer->raft);
+    peer->raft->peer = peer;
+    list_init(&peer->raft->batch_link);
+    list_init(&peer->raft->linger.link);
+    list_init(&peer->raft->watched);
+    list_init(&peer->raft->life_link);
+}
+
+void groups_peer_freed(struct peer *peer)
+{
+    Q_CHECK(list_is_empty(&peer->raft->watched));
+    list_remove(&peer->raft->batch_link);
+    list_remove(&peer->raft->linger.link);
+    buf_deinit(&peer->raft->batches[CHANNEL_DATA].messages);
+    buf_deinit(&peer->raft->batches[CHANNEL_CONTROL].messages);
+    buf_deinit(&peer->raft->resume_rows);
+    heap_free(peer->raft);
+}

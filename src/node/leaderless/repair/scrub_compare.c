@@ -1,0 +1,108 @@
+/* Compares one key across all replicas, and finds the majority's version. */
+#include "base/check.h"
+#include "base/err.h"
+#include "base/hash.h"
+#include "db/machine/keys.h"
+#include "node/leaderless/repair/scrub_private.h"
+
+static void read_key(struct opinion *opinion)
+{
+    opinion->has_key = reader_left(&opinion->rest) > 0;
+    if (opinion->has_key) {
+        opinion->payload = read_sized(&opinion->rest);
+        const int err = leaderless_record_decode(opinion->payload, &opinion->record);
+        Q_CHECK(err == Q_OK);
+        opinion->place = key_place(opinion->record.key);
+    }
+}
+
+void opinions_begin(struct opinion *opinions, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        const struct opinion *of = &opinions[opinions[i].is_same ? 0 : i];
+        opinions[i].rest = reader_of(buf_bytes(&of->records));
+        opinions[i].is_at = false;
+        read_key(&opinions[i]);
+    }
+}
+
+/* The order of keys in a shard: by place, then by their bytes. */
+static bool is_before(const struct opinion *a, const struct opinion *b)
+{
+    return a->place != b->place ? a->place < b->place
+                                : bytes_compare(a->record.key, b->record.key) < 0;
+}
+
+bool opinions_next(struct opinion *opinions, size_t count, uint64_t end)
+{
+    const struct opinion *first = NULL;
+    for (size_t i = 0; i < count; i++) {
+        if (opinions[i].is_at) {
+            read_key(&opinions[i]);
+        }
+        if (opinions[i].has_key && (first == NULL || is_before(&opinions[i], first))) {
+            first = &opinions[i];
+        }
+    }
+    if (first == NULL || (end != 0 && first->place >= end)) {
+        return false;
+    }
+    for (size_t i = 0; i < count; i++) {
+        opinions[i].is_at =
+            opinions[i].has_key && bytes_equal(opinions[i].record.key, first->record.key);
+    }
+    return true;
+}
+
+/* Every replica has had every version that one of them holds. Then all hold the newest, unless it
+ * was deleted since and some have forgotten that already. */
+static bool is_settled(const struct opinion *opinions, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        for (size_t k = 0; k < count && opinions[i].is_at; k++) {
+            if (!leaderless_record_is_covered(&opinions[i].record, &opinions[k].applied)) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+enum opinions_verdict opinions_judge(struct opinion *opinions, size_t count, hlc_time now)
+{
+    bool is_equal = true;
+    for (size_t i = 0; i < count; i++) {
+        opinions[i].hash = opinions[i].is_at ? version_hash(&opinions[i].record, now) : 0;
+        is_equal = is_equal && opinions[i].hash == opinions[0].hash;
+    }
+    if (is_equal) {
+        return OPINIONS_AGREE;
+    }
+    return is_settled(opinions, count) ? OPINIONS_DIFFER : OPINIONS_UNDER_WAY;
+}
+
+size_t opinions_majority(const struct opinion *opinions, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        size_t alike = 0;
+        for (size_t k = 0; k < count; k++) {
+            alike += opinions[k].hash == opinions[i].hash;
+        }
+        const bool is_most = alike > count / 2;
+        if (is_most) {
+            return i;
+        }
+    }
+    return count;
+}
+
+uint64_t opinions_hash(const struct opinion *opinions, size_t count)
+{
+    const struct opinion *any = &opinions[0];
+    uint64_t hash = 0;
+    for (size_t i = 0; i < count; i++) {
+        any = opinions[i].is_at ? &opinions[i] : any;
+        hash = hash_bytes_seeded(bytes_of(&opinions[i].hash, sizeof hash), hash);
+    }
+    return hash_bytes_seeded(any->record.key, hash);
+}

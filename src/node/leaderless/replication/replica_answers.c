@@ -1,0 +1,359 @@
+/* A replica's answers to coordinators: reads, read repairs and confirmations of writes. */
+#include "base/check.h"
+#include "base/err.h"
+#include "base/mark.h"
+#include "base/os/heap.h"
+#include "core/leaderless/rounds/write_round.h"
+#include "db/machine/versions.h"
+#include "node/context/context.h"
+#include "node/context/log_memory.h"
+#include "node/groups/disk_admission.h"
+#include "node/leaderless/hints/hints.h"
+#include "node/leaderless/private.h"
+#include "node/leaderless/rounds/rounds.h"
+#include "node/leaderless/storage/crdt_store.h"
+#include "node/leaderless/time/clock_driver.h"
+
+/* The CONFIRMs that may wait for their writes. A coordinator repeats one that is dropped. */
+#define HELD_MAX 4096
+#define HELD_MS  1000
+/* So many of the newest entries are searched for a repair that is sent again. */
+#define REPEAT_SEARCH_MAX 256
+/* Of the receipts in one message. */
+#define RECEIPTS_SIZE_MAX 2048
+
+struct held {
+    struct list link;
+    node_id from;
+    uint64_t request;
+    struct dot dot;
+    uint64_t until_ms;
+    size_t key_size;
+    uint8_t key[];
+};
+
+/* ---- reading ---- */
+
+/* The version as a record in ctx->scratch; empty when there is none. */
+static struct bytes record_of(struct leaderless_shards *shards,
+                              const struct leaderless_record *found,
+                              bool with_value)
+{
+    struct leaderless_record record = *found;
+    buf_clear(&shards->ctx->scratch);
+    if (!version_exists(&record.version)) {
+        return bytes_of(NULL, 0);
+    }
+    /* All that a stable version rests on is everywhere, but for what it rests on in raft shards. */
+    token_settle(&record.deps, shards->stable.time);
+    record.has_deps = record.has_deps && token_is_kept(&record.deps, shards->stable.time);
+    if (!with_value) {
+        record.is_head = true;
+        record.key = bytes_of(NULL, 0);
+        record.value = leaderless_record_head(&record);
+    }
+    const size_t most = LEADERLESS_RECORD_HEAD_MAX + record.key.size + record.value.size;
+    struct writer w = writer_of(buf_reserve(&shards->ctx->scratch, most), most);
+    leaderless_record_encode(&record, &w);
+    Q_CHECK(!w.failed);
+    buf_added(&shards->ctx->scratch, writer_size(&w));
+    return buf_bytes(&shards->ctx->scratch);
+}
+
+void leaderless_replica_answer(struct leaderless_replica *replica,
+                               const struct leaderless_return *answer_to,
+                               struct bytes key,
+                               bool with_value)
+{
+    struct leaderless_shards *shards = replica->shards;
+    struct stored_version stored;
+    const int err = stored_read(&replica->machine, key, &stored);
+    if (err != Q_OK) {
+        node_judge_read(shards->ctx, err);
+        return;
+    }
+    const struct leaderless_message message = {
+        .kind = LEADERLESS_MSG_ANSWER,
+        .map_version = shards->ctx->view.map->version,
+        .request = answer_to->request,
+        .number = answer_to->number,
+        .applied = *leaderless_replica_vector(replica),
+        .record = record_of(shards, &stored.record, with_value),
+    };
+    if (answer_to->node == shards->ctx->self) {
+        rounds_answered(shards, shards->ctx->self, &message);
+    } else {
+        (void)leaderless_send(shards, answer_to->node, replica->group, &message, 0);
+    }
+    stored_release(&replica->machine, &stored);
+}
+
+/* Whether the sender knows of the last change of replicas. Otherwise the version that it sends may
+ * be from a departed origin, or older than a purged tombstone. */
+static bool is_up_to_date(const struct leaderless_replica *replica,
+                          const struct leaderless_message *question)
+{
+    const struct cluster_shard *shard = cluster_map_shard(replica->ctx->view.map, replica->group);
+    return shard != NULL && question->map_version >= shard->changed;
+}
+
+void leaderless_replica_asked(struct leaderless_replica *replica,
+                              node_id from,
+                              const struct leaderless_message *question)
+{
+    const struct leaderless_return answer_to = {from, question->request, question->number};
+    if (question->record.size > 0 && is_up_to_date(replica, question)) {
+        (void)leaderless_replica_repair(replica, question->record, &answer_to);
+        return;
+    }
+    /* A heartbeat brings V up to the present, which the reader's token may require. */
+    hlc_time time = 0;
+    if (leaderless_has_state(replica) && leaderless_clock_stamp(replica->shards, 0, &time)) {
+        leaderless_beat(&replica->core, time);
+    }
+    leaderless_replica_answer(replica, &answer_to, question->key, question->asks);
+}
+
+/* A round repeats its repair until it is answered. When the first one still waits for the disk,
+ * that entry answers the latest question instead. */
+static bool join_pending_repair(struct leaderless_replica *replica,
+                                struct bytes record,
+                                const struct leaderless_return *answer_to)
+{
+    if (answer_to == NULL || answer_to->number == LEADERLESS_RETURN_HINTS) {
+        return false;
+    }
+    for (raft_index i = replica->last;
+         i > replica->machine.meta.applied_index && replica->last - i < REPEAT_SEARCH_MAX; i--) {
+        struct leaderless_entry *entry = leaderless_entry_at(replica, i);
+        struct leaderless_return *waiting = &entry->answer_to;
+        if (entry->kind == LEADERLESS_ENTRY_REPAIR && waiting->node == answer_to->node &&
+            waiting->request == answer_to->request && waiting->number != LEADERLESS_RETURN_HINTS &&
+            (waiting->number == 0) == (answer_to->number == 0) &&
+            bytes_equal(payload_bytes(entry->payload), record)) {
+            waiting->number = answer_to->number;
+            return true;
+        }
+    }
+    return false;
+}
+
+bool leaderless_replica_repair(struct leaderless_replica *replica,
+                               struct bytes record,
+                               const struct leaderless_return *answer_to)
+{
+    const bool is_awaited = answer_to != NULL && !stranded_owns_request(answer_to->request);
+    const enum intake_kind kind = leaderless_record_is_tombstone(record) ? INTAKE_FREEING
+                                  : is_awaited                           ? INTAKE_AWAITED
+                                                                         : INTAKE_BACKLOG;
+    return disk_intake_takes(replica->shards->groups, replica->group, kind, record.size) &&
+           leaderless_log_repair(replica, record, answer_to);
+}
+
+bool leaderless_log_repair(struct leaderless_replica *replica,
+                           struct bytes record,
+                           const struct leaderless_return *answer_to)
+{
+    struct leaderless_shards *shards = replica->shards;
+    const hlc_time time = leaderless_record_dot(record).hlc;
+    if (log_is_behind(shards->ctx) ||
+        !origin_clock_take(&shards->clock.stamps, leaderless_clock_now_ms(shards), time)) {
+        return false;
+    }
+    if (join_pending_repair(replica, record, answer_to)) {
+        return true;
+    }
+    Q_MARK(LEADERLESS_REPAIR);
+    struct payload *payload = payload_new(record.size);
+    memcpy(payload->data, record.data, record.size);
+    leaderless_note_write(shards, time);
+    leaderless_log_append(replica, LEADERLESS_ENTRY_REPAIR, payload, answer_to);
+    return true;
+}
+
+/* ---- confirming ---- */
+
+static void confirm(struct leaderless_replica *replica,
+                    node_id to,
+                    uint64_t request,
+                    struct dot dot,
+                    struct dot newest,
+                    bool has_parts)
+{
+    const struct leaderless_message message = {
+        .kind = LEADERLESS_MSG_CONFIRMED,
+        .map_version = replica->ctx->view.map->version,
+        .request = request,
+        .dot = dot,
+        .newest = newest,
+        .has_parts = has_parts && node_has_version(replica->ctx, CLUSTER_VERSION_2),
+    };
+    (void)leaderless_send(replica->shards, to, replica->group, &message, 0);
+}
+
+/* The write is in the state; what is the key by now? */
+static void confirm_by_state(struct leaderless_replica *replica,
+                             node_id to,
+                             uint64_t request,
+                             struct dot dot,
+                             struct bytes key)
+{
+    struct stored_version stored;
+    const int err = stored_read(&replica->machine, key, &stored);
+    if (err != Q_OK) {
+        node_judge_read(replica->ctx, err);
+        return;
+    }
+    confirm(replica, to, request, dot, merging_newest(replica, &stored.record),
+            merging_record_has_parts(&stored.record));
+    stored_release(&replica->machine, &stored);
+}
+
+/* A plain key is told as it was when the write was applied. That is after the write began, so it
+ * shows every write that was acknowledged before. False when the key cannot be read. */
+static bool make_receipt(struct leaderless_replica *replica,
+                         const struct leaderless_entry *entry,
+                         struct leaderless_receipt *out_receipt)
+{
+    struct dot newest = entry->newest;
+    bool has_parts = false;
+    if (entry->was_merged) {
+        struct leaderless_record record;
+        struct stored_version stored;
+        int err = leaderless_record_decode(payload_bytes(entry->payload), &record);
+        Q_CHECK(err == Q_OK);
+        err = stored_read(&replica->machine, record.key, &stored);
+        if (err != Q_OK) {
+            node_judge_read(replica->ctx, err);
+            return false;
+        }
+        newest = merging_newest(replica, &stored.record);
+        has_parts = merging_record_has_parts(&stored.record);
+        stored_release(&replica->machine, &stored);
+    }
+    const bool has_lost = dot_compare(newest, entry->dot) > 0;
+    *out_receipt =
+        (struct leaderless_receipt){entry->dot.hlc, has_lost ? newest : (struct dot){0}, has_parts};
+    return true;
+}
+
+void leaderless_send_receipts(struct leaderless_replica *replica,
+                              node_id origin,
+                              raft_index first,
+                              raft_index last)
+{
+    uint8_t bytes[RECEIPTS_SIZE_MAX];
+    struct leaderless_message message = {.kind = LEADERLESS_MSG_APPLIED,
+                                         .map_version = replica->ctx->view.map->version};
+    raft_index next = first;
+    while (next <= last) {
+        struct writer w = writer_of(bytes, sizeof bytes);
+        while (next <= last && writer_size(&w) + LEADERLESS_RECEIPT_SIZE_MAX <= sizeof bytes) {
+            const struct leaderless_entry *entry = leaderless_entry_at(replica, next++);
+            struct leaderless_receipt receipt;
+            if (entry->kind == LEADERLESS_ENTRY_WRITE && entry->answer_to.node == origin &&
+                make_receipt(replica, entry, &receipt)) {
+                leaderless_receipt_encode(&receipt, &w);
+                message.dot = entry->dot; /* Names the message, should it go in pieces. */
+            }
+        }
+        Q_CHECK(!w.failed);
+        message.receipts = bytes_of(bytes, writer_size(&w));
+        if (message.receipts.size > 0) {
+            (void)leaderless_send(replica->shards, origin, replica->group, &message, 0);
+        }
+    }
+}
+
+static void hold(struct leaderless_replica *replica,
+                 node_id from,
+                 const struct leaderless_message *question)
+{
+    if (replica->held_count == HELD_MAX) {
+        return;
+    }
+    struct held *held = heap_alloc_raw(sizeof *held + question->key.size);
+    *held = (struct held){.from = from,
+                          .request = question->request,
+                          .dot = question->dot,
+                          .until_ms = replica->ctx->now_ms + HELD_MS,
+                          .key_size = question->key.size};
+    memcpy(held->key, question->key.data, question->key.size);
+    list_append(&replica->held, &held->link);
+    replica->held_count++;
+}
+
+void leaderless_asked_to_confirm(struct leaderless_replica *replica,
+                                 node_id from,
+                                 const struct leaderless_message *question)
+{
+    if (vector_covers(&replica->core.applied, question->dot)) {
+        confirm_by_state(replica, from, question->request, question->dot, question->key);
+    } else if (question->record.size > 0) {
+        const struct leaderless_return answer_to = {from, question->request, 0};
+        if (!is_up_to_date(replica, question)) {
+            return; /* It will have the new map soon, and ask again. */
+        }
+        (void)leaderless_replica_repair(replica, question->record, &answer_to);
+    } else {
+        hold(replica, from, question); /* It is on its way. */
+    }
+}
+
+static void drop_held(struct leaderless_replica *replica, struct held *held)
+{
+    list_remove(&held->link);
+    replica->held_count--;
+    heap_free(held);
+}
+
+void leaderless_answer_held(struct leaderless_replica *replica)
+{
+    struct list *link = replica->held.next;
+    while (link != &replica->held) {
+        struct held *held = LIST_ITEM(link, struct held, link);
+        link = link->next;
+        if (vector_covers(&replica->core.applied, held->dot)) {
+            confirm_by_state(replica, held->from, held->request, held->dot,
+                             bytes_of(held->key, held->key_size));
+            drop_held(replica, held);
+        } else if (replica->ctx->now_ms >= held->until_ms) {
+            drop_held(replica, held);
+        }
+    }
+}
+
+void leaderless_drop_held(struct leaderless_replica *replica)
+{
+    while (!list_is_empty(&replica->held)) {
+        drop_held(replica, LIST_ITEM(replica->held.next, struct held, link));
+    }
+}
+
+void leaderless_answer_entry(struct leaderless_replica *replica,
+                             const struct leaderless_entry *entry)
+{
+    const struct leaderless_return *answer_to = &entry->answer_to;
+    if (answer_to->node == NODE_NONE) {
+        return;
+    }
+    if (entry->kind == LEADERLESS_ENTRY_WRITE) {
+        if (answer_to->node == replica->ctx->self) {
+            rounds_written(replica->shards, entry);
+        }
+        return;
+    }
+    if (answer_to->number == LEADERLESS_RETURN_HINTS) {
+        hints_acknowledge(replica, answer_to->node, answer_to->request);
+        return;
+    }
+    struct leaderless_record record;
+    const int err = leaderless_record_decode(payload_bytes(entry->payload), &record);
+    Q_CHECK(err == Q_OK);
+    if (answer_to->number == 0) {
+        confirm(replica, answer_to->node, answer_to->request, entry->dot, entry->newest,
+                merging_has_parts(replica, record.key));
+    } else {
+        leaderless_replica_answer(replica, answer_to, record.key, false);
+    }
+}

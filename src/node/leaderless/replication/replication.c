@@ -1,0 +1,720 @@
+/* Background replication: sends and receives streams, reports and heartbeats. */
+#include "base/check.h"
+#include "base/err.h"
+#include "base/mark.h"
+#include "base/os/heap.h"
+#include "db/machine/versions.h"
+#include "node/context/context.h"
+#include "node/context/log_memory.h"
+#include "node/groups/disk_admission.h"
+#include "node/groups/groups.h"
+#include "node/leaderless/moves/life_driver.h"
+#include "node/leaderless/moves/predecessor.h"
+#include "node/leaderless/moves/successor.h"
+#include "node/leaderless/private.h"
+#include "node/leaderless/repair/scrub.h"
+#include "node/leaderless/repair/transfer.h"
+#include "node/leaderless/rounds/rounds.h"
+#include "node/leaderless/storage/crdt_store.h"
+#include "node/leaderless/storage/expired_values.h"
+#include "node/leaderless/time/clock_driver.h"
+#include "node/links/peers.h"
+#include "node/links/pieces.h"
+#include "node/links/resend.h"
+#include "node/router/request/requests.h"
+
+/* Of one stretch, or a single operation. */
+#define STRETCH_SIZE   ((size_t)512 * 1024)
+#define OPERATIONS_MAX (STRETCH_SIZE / ORIGIN_OPERATION_OVERHEAD + 1)
+/* Messages to a peer that leave together, unless one alone is larger. */
+#define SAID_SIZE_MAX ((size_t)1024 * 1024)
+#define GONE_AGAIN_MS 500
+#define ASK_AGAIN_MS  100
+/* Replicas that start together have told each other their stable time by then. */
+#define ASK_STABLE_MS 200
+/* Deletions forgotten at a time and replica. */
+#define PURGE_MAX 1000
+
+void leaderless_set_stretch_max(struct leaderless_shards *shards, size_t size)
+{
+    shards->stretch_max = size;
+}
+
+static size_t stretch_max(const struct leaderless_replica *replica)
+{
+    return replica->shards->stretch_max > 0 ? replica->shards->stretch_max : STRETCH_SIZE;
+}
+
+static const struct pieces_path PIECES_PATH = {.is_leaderless = true};
+
+/* ---- out ---- */
+
+static void flush_peer(struct leaderless_shards *shards, struct peer *peer)
+{
+    list_remove(&peer->leaderless->said_link);
+    struct buf *out = links_send_begin(shards->links, peer->id, PEER_LEADERLESS);
+    if (out != NULL) {
+        buf_append_uint(out, leaderless_clock_announce(shards), 8);
+        buf_append(out, buf_bytes(&peer->leaderless->said));
+        links_send_end(shards->links, peer->id);
+    }
+    leaderless_clock_send_ahead(shards, peer);
+    buf_recycle(&peer->leaderless->said, 2 * SAID_SIZE_MAX);
+}
+
+void leaderless_shards_flush(struct leaderless_shards *shards)
+{
+    struct list *link = list_first(&shards->talking);
+    while (link != NULL) {
+        flush_peer(shards, LIST_ITEM(link, struct leaderless_shards_peer, said_link)->peer);
+        link = list_first(&shards->talking);
+    }
+}
+
+/* Where the next message to that peer goes; NULL when it cannot be sent. */
+static struct buf *said_to(struct leaderless_shards *shards, node_id to)
+{
+    struct peer *peer = links_peer(shards->links, to);
+    if (peer == NULL || !peer->connected) {
+        return NULL;
+    }
+    if (buf_size(&peer->leaderless->said) > SAID_SIZE_MAX) {
+        flush_peer(shards, peer);
+    }
+    if (list_is_empty(&peer->leaderless->said_link)) {
+        list_append(&shards->talking, &peer->leaderless->said_link);
+    }
+    return &peer->leaderless->said;
+}
+
+/* A name for a large message that is the same for its retransmissions. */
+static struct pieces_name name_of(enum leaderless_message_kind kind,
+                                  group_id group,
+                                  const struct leaderless_message *message)
+{
+    if (kind == LEADERLESS_MSG_STRETCH) {
+        return (struct pieces_name){
+            {kind, (uint64_t)group << 32 | message->stretch.origin, message->stretch.prev}};
+    }
+    if (kind == LEADERLESS_MSG_STATE || kind == LEADERLESS_MSG_COMPARED) {
+        return (struct pieces_name){
+            {kind, (uint64_t)message->sequence << 32 | message->number, message->place}};
+    }
+    return (struct pieces_name){{kind, message->request, message->dot.hlc}};
+}
+
+struct buf *leaderless_send(struct leaderless_shards *shards,
+                            node_id to,
+                            group_id group,
+                            const struct leaderless_message *message,
+                            size_t tail_size)
+{
+    const size_t most = LEADERLESS_MESSAGE_HEAD_MAX + message->key.size + message->record.size +
+                        message->receipts.size + message->since.size;
+    struct buf *out =
+        pieces_are_needed(shards->links, most + tail_size)
+            ? pieces_begin(shards->links, to, PIECES_PATH, PEER_LEADERLESS,
+                           name_of(message->kind, group, message), 8 + most + tail_size)
+            : said_to(shards, to);
+    if (out == NULL) {
+        return NULL;
+    }
+    struct writer w = writer_of(buf_reserve(out, 8 + most), 8 + most);
+    uint8_t *size_at = w.at;
+    write_u32(&w, 0);
+    write_u32(&w, group);
+    leaderless_message_encode(message, &w);
+    Q_CHECK(!w.failed);
+    struct writer size = writer_of(size_at, 4);
+    write_u32(&size, (uint32_t)(writer_size(&w) - 8 + tail_size));
+    buf_added(out, writer_size(&w));
+    return out;
+}
+
+struct buf *leaderless_send_bytes(struct leaderless_shards *shards,
+                                  node_id to,
+                                  group_id group,
+                                  size_t size)
+{
+    struct buf *out = said_to(shards, to);
+    if (out != NULL) {
+        buf_append_uint(out, size, 4);
+        buf_append_uint(out, group, 4);
+    }
+    return out;
+}
+
+void leaderless_append_record(struct buf *out, struct bytes record)
+{
+    buf_append_uint(out, record.size, 4);
+    buf_append(out, record);
+}
+
+static struct leaderless_message message_of(const struct node_context *ctx,
+                                            enum leaderless_message_kind kind)
+{
+    return (struct leaderless_message){.kind = kind, .map_version = ctx->view.map->version};
+}
+
+/* Tells a peer that waits for a drain that this node has nothing to hand over. Such an empty report
+ * is never answered, or two nodes would answer each other for ever. */
+static void say_nothing_to_pass_on(struct leaderless_shards *shards, node_id to, group_id group)
+{
+    struct leaderless_message message = message_of(shards->ctx, LEADERLESS_MSG_REPORT);
+    message.is_done = true;
+    (void)leaderless_send(shards, to, group, &message, 0);
+}
+
+void leaderless_replica_report(struct leaderless_replica *replica, node_id to, bool asks)
+{
+    const bool is_wanted = groups_wants_replica(replica->ctx, replica->group);
+    const bool is_saved = replica->drained_ticket <= wal_durable(replica->ctx->wal);
+    const bool is_done = replica_life_is_done(&replica->life, &replica->core, is_wanted, is_saved);
+    if (!leaderless_has_state(replica)) {
+        /* A vector would make the peer send streams, which this replica cannot accept yet. */
+        if (is_done) {
+            say_nothing_to_pass_on(replica->shards, to, replica->group);
+        }
+        return;
+    }
+    struct leaderless_message message = message_of(replica->ctx, LEADERLESS_MSG_REPORT);
+    message.asks = asks;
+    message.is_done = is_done;
+    const size_t its = vector_place(&replica->core.applied, to);
+    message.written = its < replica->core.applied.count ? replica->core.origins[its].written : 0;
+    message.applied = replica->core.applied;
+    (void)leaderless_send(replica->shards, to, replica->group, &message, 0);
+}
+
+static size_t stretch_size(struct leaderless_replica *replica, const struct stretch *stretch)
+{
+    const struct origin_stream *stream = leaderless_stream(&replica->core, stretch->origin);
+    size_t size = 0;
+    for (size_t i = 0; i < stretch->count; i++) {
+        size += 4 + origin_stream_at(stream, stretch->first + i)->payload.size;
+    }
+    return size;
+}
+
+static void send_stretch(struct leaderless_replica *replica,
+                         node_id to,
+                         const struct stretch *stretch)
+{
+    if (hlc_to_ms(stretch->until) == replica->shards->clock.stamps.resume_ms &&
+        leaderless_clock_awaits_ceiling(replica->shards)) {
+        return; /* The stretch is sent again, like a lost one. */
+    }
+    const struct origin_stream *stream = leaderless_stream(&replica->core, stretch->origin);
+    struct leaderless_message message = message_of(replica->ctx, LEADERLESS_MSG_STRETCH);
+    message.stretch = *stretch;
+    message.asks = stretch->origin == replica->ctx->self && stretch->count > 0 &&
+                   replica->awaited > stretch->prev;
+    const size_t size = stretch_size(replica, stretch);
+    struct buf *out = leaderless_send(replica->shards, to, replica->group, &message, size);
+    for (size_t i = 0; i < stretch->count && out != NULL; i++) {
+        leaderless_append_record(out, origin_stream_at(stream, stretch->first + i)->payload);
+    }
+}
+
+/* NULL when that node is no replica of the shard. */
+static struct leaderless_peer *find_peer(struct leaderless_replica *replica, node_id node)
+{
+    for (size_t i = 0; i < replica->core.peer_count; i++) {
+        if (replica->core.peers[i].node == node) {
+            return &replica->core.peers[i];
+        }
+    }
+    return NULL;
+}
+
+static void say_gone(struct leaderless_replica *replica, node_id to)
+{
+    const uint64_t now_ms = replica->ctx->now_ms;
+    struct leaderless_peer *peer = find_peer(replica, to);
+    if (!leaderless_has_state(replica) || peer == NULL || now_ms < peer->gone_at_ms) {
+        return;
+    }
+    Q_MARK(LEADERLESS_STREAM_GONE);
+    peer->gone_at_ms = now_ms + GONE_AGAIN_MS;
+    const struct leaderless_message message = message_of(replica->ctx, LEADERLESS_MSG_GONE);
+    (void)leaderless_send(replica->shards, to, replica->group, &message, 0);
+}
+
+/* Postpones a retransmission of this node's stream while the original may still be queued. */
+static void pace_resend(struct leaderless_replica *replica, struct leaderless_peer *peer)
+{
+    const struct node_context *ctx = replica->ctx;
+    if (peer->sent <= peer->has || ctx->now_ms < peer->resend_at_ms) {
+        return;
+    }
+    struct stretch stretch;
+    const enum stream_found found =
+        leaderless_relay(&replica->core, ctx->self, peer->has, RESEND_BUDGET, &stretch);
+    const bool is_whole = found == STREAM_STRETCH && stretch.until >= peer->sent;
+    const size_t size = is_whole ? stretch_size(replica, &stretch) : STRETCH_SIZE;
+    if (size > 0 && !resend_admit(replica->shards->links, peer->node, peer->sent_at_ms, size)) {
+        peer->resend_at_ms = ctx->now_ms + RESEND_POLL_MS;
+    }
+}
+
+void leaderless_replica_push(struct leaderless_replica *replica, size_t place)
+{
+    pace_resend(replica, &replica->core.peers[place]);
+    const node_id to = replica->core.peers[place].node;
+    const struct peer *peer = links_peer(replica->shards->links, to);
+    struct stretch stretch;
+    enum stream_found found = STREAM_NOTHING;
+    while (peer != NULL && peer->connected &&
+           (found = leaderless_push(&replica->core, place, replica->ctx->now_ms,
+                                    stretch_max(replica), &stretch)) == STREAM_STRETCH) {
+        send_stretch(replica, to, &stretch);
+    }
+    if (found == STREAM_GONE) {
+        say_gone(replica, to);
+    }
+}
+
+/* ---- time ---- */
+
+void leaderless_shards_beat(struct leaderless_shards *shards)
+{
+    hlc_time time = 0;
+    const bool has_time = leaderless_clock_stamp(shards, 0, &time);
+    for (struct list *link = shards->all.next; link != &shards->all; link = link->next) {
+        struct leaderless_replica *replica = LIST_ITEM(link, struct leaderless_replica, link);
+        if (has_time && leaderless_replica_is_member(replica) && leaderless_has_state(replica)) {
+            leaderless_beat(&replica->core, time);
+        }
+        leaderless_replica_touch(replica); /* This also retransmits lost stretches. */
+    }
+}
+
+/* Whether to ask peers for relays and reports: an origin is unreachable or has departed, or a
+ * peer's position or time is still unknown. */
+static bool misses_anybody(const struct leaderless_replica *replica, const struct holders *holders)
+{
+    bool misses =
+        !median_clock_is_set(&replica->shards->clock) || life_driver_has_departed(replica);
+    for (size_t i = 0; i < holders->count; i++) {
+        misses = misses || !holders->members[i].is_live;
+    }
+    for (size_t i = 0; i < replica->core.peer_count; i++) {
+        misses = misses || !replica->core.peers[i].is_heard;
+    }
+    return misses;
+}
+
+void leaderless_await_stable(struct leaderless_shards *shards, hlc_time time)
+{
+    if (time > shards->stable.time && hlc_to_ms(time) <= leaderless_clock_peek_ms(shards)) {
+        leaderless_note_write(shards, time);
+    }
+}
+
+/* Time becomes stable only while all nodes beat, also those that have seen no write. So each node
+ * names a time that it waits for. While it knows of unstable writes that is the next one, which is
+ * in no receiver's future. */
+static hlc_time awaited_time(const struct leaderless_shards *shards)
+{
+    return shards->newest > shards->stable.time ? shards->stable.time + 1
+                                                : hlc_from_ms(shards->clean_at_ms);
+}
+
+static void say_stable(struct leaderless_shards *shards, node_id to)
+{
+    struct leaderless_message message = message_of(shards->ctx, LEADERLESS_MSG_STABLE);
+    message.low = shards->low;
+    message.stable = shards->stable.time;
+    message.due = awaited_time(shards);
+    if (!shards->clock.knows_stable &&
+        shards->ctx->now_ms >= shards->clock.started_at_ms + ASK_STABLE_MS) {
+        /* It cannot write before it hears a stable time, and idle peers that have none are silent.
+         * Asking for the earliest time makes them talk. */
+        message.due = hlc_from_ms(1);
+    }
+    (void)leaderless_send(shards, to, CLUSTER_GROUP_ROOT, &message, 0);
+}
+
+/* With merged values, a time is reported only when the peers have what this replica wrote before it
+ * had everything up to that time. Otherwise a deleted counter could be forgotten while a concurrent
+ * increment, which carries the whole sum, is in flight; or a checkpoint while a cover is. */
+static hlc_time hold_back(struct leaderless_replica *replica, hlc_time low)
+{
+    const struct leaderless *core = &replica->core;
+    const hlc_time written = leaderless_own(core)->logged;
+    hlc_time delivered = UINT64_MAX;
+    for (size_t i = 0; i < core->peer_count; i++) {
+        delivered = core->peers[i].has < delivered ? core->peers[i].has : delivered;
+    }
+    if (written <= delivered || !merging_is_used(replica)) {
+        replica->low = (struct leaderless_replica_low){.reported = low, .next = low};
+    } else if (replica->low.next_after <= delivered) {
+        replica->low = (struct leaderless_replica_low){replica->low.next, low, written};
+    }
+    return replica->low.reported < low ? replica->low.reported : low;
+}
+
+static hlc_time report_replica(struct leaderless_replica *replica)
+{
+    const struct holders holders = leaderless_holders(replica->shards, replica->group);
+    const bool asks = misses_anybody(replica, &holders);
+    for (size_t i = 0; i < holders.count; i++) {
+        if (holders.members[i].node != replica->ctx->self) {
+            leaderless_replica_report(replica, holders.members[i].node, asks);
+        }
+    }
+    if (!life_driver_may_purge(replica) || leaderless_clock_awaits_ceiling(replica->shards)) {
+        return 0;
+    }
+    return hold_back(replica, leaderless_low(&replica->core, &holders));
+}
+
+void leaderless_shards_report(struct leaderless_shards *shards)
+{
+    struct stable_report report = {.node = shards->ctx->self,
+                                   .map_version = shards->ctx->view.map->version,
+                                   .low = UINT64_MAX};
+    shards->cleaned = shards->stable.time;
+    shards->clean_at_ms = 0;
+    for (struct list *link = shards->all.next; link != &shards->all; link = link->next) {
+        struct leaderless_replica *replica = LIST_ITEM(link, struct leaderless_replica, link);
+        const hlc_time low = report_replica(replica);
+        report.low = low < report.low ? low : report.low;
+        struct stored_purge purge = {.stable = leaderless_purge_time(shards, shards->stable.time),
+                                     .limit = PURGE_MAX,
+                                     .tell = leaderless_feed_note_purged,
+                                     .context = replica};
+        const int err =
+            transfer_has_pending_pages(replica) ? Q_OK : stored_purge(&replica->machine, &purge);
+        if (err != Q_OK) {
+            node_fail_storage(shards->ctx, err, "forgetting deleted keys in db/ failed");
+            return;
+        }
+        if (purge.stale_count > 0) {
+            scrub_note_stale_index(replica, purge.stale_count);
+        }
+        const uint64_t due_ms = leaderless_purge_due_ms(replica);
+        if (due_ms != 0 && (shards->clean_at_ms == 0 || due_ms < shards->clean_at_ms)) {
+            shards->clean_at_ms = due_ms;
+        }
+        leaderless_log_trim(replica, shards->ctx->options.log_keep_bytes);
+    }
+    stable_reported(&shards->stable, &report);
+    shards->low = report.low;
+    leaderless_await_stable(shards, hlc_from_ms(shards->clean_at_ms));
+    for (size_t i = 0; i < shards->stable.count; i++) {
+        if (shards->stable.reports[i].node != shards->ctx->self) {
+            say_stable(shards, shards->stable.reports[i].node);
+        }
+    }
+}
+
+/* ---- in ---- */
+
+/* Moves the payloads out of the frame, into memory that the stream and the log share. */
+static void own_operations(struct origin_operation *operations, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        struct payload *payload = payload_new(operations[i].payload.size);
+        memcpy(payload->data, operations[i].payload.data, payload->size);
+        operations[i].payload = payload_bytes(payload);
+    }
+}
+
+static bool knows(const struct leaderless_replica *replica, const struct stretch *stretch)
+{
+    const size_t place = vector_place(&replica->core.applied, stretch->origin);
+    return place < replica->core.applied.count &&
+           replica->core.origins[place].accepted >= stretch->until;
+}
+
+/* Adds the origin to V if the map names it. A departed origin's stream is refused, because newer
+ * tombstones may have been purged. */
+static bool meet_origin(struct leaderless_replica *replica, origin_id origin)
+{
+    const struct holders holders = leaderless_holders(replica->shards, replica->group);
+    return holders_has_origin(&holders, origin) &&
+           (vector_place(&replica->core.applied, origin) < replica->core.applied.count ||
+            leaderless_add_origin(&replica->core, origin, 0) != NULL);
+}
+
+/* Corrects a peer that overestimates V, because a restart here has forgotten heartbeats. An idle
+ * shard would send no other report. */
+static void report_gap(struct leaderless_replica *replica, node_id to)
+{
+    const uint64_t now_ms = replica->ctx->now_ms;
+    if (now_ms >= replica->ask_at_ms) {
+        replica->ask_at_ms = now_ms + ASK_AGAIN_MS;
+        leaderless_replica_report(replica, to, false);
+    }
+}
+
+/* Whether the streams of a reconnected peer are still ignored (node_options.resume_delay_ms). The
+ * peer sends them again. */
+static bool is_held_back(const struct leaderless_shards *shards, node_id from)
+{
+    const struct peer *peer = links_peer(shards->links, from);
+    return peer != NULL && shards->ctx->now_ms < peer->leaderless->resumes_at_ms;
+}
+
+static bool has_space_for(struct leaderless_replica *replica,
+                          const struct origin_operation *operations,
+                          size_t count)
+{
+    uint64_t size = 0;
+    bool frees = true;
+    for (size_t i = 0; i < count; i++) {
+        size += operations[i].payload.size;
+        frees = frees && (leaderless_record_is_tombstone(operations[i].payload) ||
+                          expired_values_is_empty_copy(operations[i].payload));
+    }
+    return disk_intake_takes(replica->shards->groups, replica->group,
+                             frees ? INTAKE_FREEING : INTAKE_BACKLOG, size);
+}
+
+static void take_stretch(struct leaderless_replica *replica,
+                         node_id from,
+                         const struct leaderless_message *message,
+                         struct origin_operation *operations)
+{
+    struct leaderless_shards *shards = replica->shards;
+    const struct stretch *stretch = &message->stretch;
+    const struct leaderless_return receipt_to = {
+        .node = message->asks && from == stretch->origin ? from : NODE_NONE};
+    const bool has_no_room =
+        stretch->count > 0 &&
+        (log_is_behind(shards->ctx) || !has_space_for(replica, operations, stretch->count) ||
+         (leaderless_shards_are_stalled(shards) && log_is_over_memory(shards->ctx)));
+    /* A new replica first gets what there is: streams do not say what was deleted before. */
+    if (!leaderless_has_state(replica) || knows(replica, stretch) || has_no_room ||
+        is_held_back(shards, from) || !meet_origin(replica, stretch->origin)) {
+        return;
+    }
+    leaderless_make_stream_room(replica, stretch->origin, stretch->count);
+    own_operations(operations, stretch->count);
+    size_t new = stretch->count;
+    const enum leaderless_taken taken =
+        leaderless_take(&replica->core, &shards->clock.stamps, leaderless_clock_now_ms(shards),
+                        stretch, operations, &new);
+    if (taken == LEADERLESS_GAP) {
+        Q_MARK(LEADERLESS_GAP_MET);
+        report_gap(replica, from);
+    }
+    Q_MARK_IF(LEADERLESS_AHEAD_MET, taken == LEADERLESS_AHEAD);
+    const size_t first = taken == LEADERLESS_TAKEN ? new : stretch->count;
+    for (size_t i = 0; i < stretch->count; i++) {
+        struct payload *payload = payload_of(operations[i].payload);
+        if (i < first) {
+            payload_unref(payload);
+        } else {
+            leaderless_note_write(shards, operations[i].hlc);
+            leaderless_log_append(replica, LEADERLESS_ENTRY_WRITE, payload, &receipt_to);
+        }
+    }
+    if (taken == LEADERLESS_TAKEN) {
+        leaderless_answer_held(replica);
+    }
+}
+
+/* The peer has more of a replica that sends it to this node no more, so it is to pass that on. */
+static bool is_to_ask(struct leaderless_replica *replica, node_id from, const struct vector *its)
+{
+    const struct leaderless_shards *shards = replica->shards;
+    for (size_t i = 0; i < its->count && shards->ctx->now_ms >= replica->ask_at_ms; i++) {
+        const struct dot has = its->entries[i];
+        if (has.origin != from && !vector_covers(&replica->core.applied, has) &&
+            (!peer_is_live(shards->links, has.origin) ||
+             leaderless_is_overdue(&replica->core, has, shards->ctx->now_ms))) {
+            replica->ask_at_ms = shards->ctx->now_ms + ASK_AGAIN_MS;
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Passes on what other replicas wrote; one of them may be away. */
+static void relay(struct leaderless_replica *replica, node_id to, const struct vector *its)
+{
+    struct leaderless_peer *peer = find_peer(replica, to);
+    const uint64_t relayed_at_ms = peer != NULL ? peer->relayed_at_ms : 0;
+    bool is_held = false;
+    bool has_sent = false;
+    for (size_t i = 0; i < replica->core.applied.count; i++) {
+        const origin_id origin = replica->core.applied.entries[i].origin;
+        struct stretch stretch;
+        if (origin == replica->ctx->self || origin == to) {
+            continue;
+        }
+        const enum stream_found found = leaderless_relay(
+            &replica->core, origin, vector_time(its, origin), stretch_max(replica), &stretch);
+        const size_t size = found == STREAM_STRETCH ? stretch_size(replica, &stretch) : 0;
+        if (size > 0 && !resend_admit(replica->shards->links, to, relayed_at_ms, size)) {
+            is_held = true;
+        } else if (found == STREAM_STRETCH) {
+            Q_MARK_IF(LEADERLESS_RELAYED, stretch.count > 0);
+            send_stretch(replica, to, &stretch);
+            has_sent = has_sent || size > 0;
+        } else if (found == STREAM_GONE) {
+            say_gone(replica, to);
+        }
+    }
+    /* Small stretches of one origin must not keep renewing the wait of another's large one. */
+    if (peer != NULL && has_sent && !is_held) {
+        peer->relayed_at_ms = replica->ctx->now_ms;
+    }
+}
+
+static void take_report(struct leaderless_replica *replica,
+                        node_id from,
+                        const struct leaderless_message *message)
+{
+    struct node_context *ctx = replica->ctx;
+    if (!life_driver_reported(replica, from, message)) {
+        return;
+    }
+    leaderless_reported(&replica->core, from, vector_time(&message->applied, ctx->self),
+                        ctx->now_ms);
+    stranded_reported(replica, from, &message->applied);
+    leaderless_replica_touch(replica);
+    const bool asks = leaderless_has_state(replica) && is_to_ask(replica, from, &message->applied);
+    if (message->asks || asks) {
+        leaderless_replica_report(replica, from, asks);
+    }
+    if (message->asks) {
+        relay(replica, from, &message->applied);
+    }
+}
+
+static void take_stable(struct leaderless_shards *shards,
+                        node_id from,
+                        const struct leaderless_message *message)
+{
+    const struct stable_report report = {from, message->map_version, message->low};
+    if (message->map_version <= shards->ctx->view.map->version) {
+        /* A report under a newer map may be about other replicas than this node knows. */
+        stable_reported(&shards->stable, &report);
+    }
+    stable_adopt(&shards->stable, message->stable);
+    hlc_observe(&shards->clock.stamps.hlc, shards->stable.time);
+    shards->clock.knows_stable = true;
+    leaderless_await_stable(shards, message->due);
+    if (message->stable < shards->stable.time && leaderless_shards_pace_ms(shards) == 0) {
+        say_stable(shards, from); /* An idle node would not tell it otherwise. */
+    }
+}
+
+static void take_for_replica(struct leaderless_replica *replica,
+                             node_id from,
+                             const struct leaderless_message *message,
+                             struct origin_operation *operations)
+{
+    struct leaderless_shards *shards = replica->shards;
+    switch (message->kind) {
+    case LEADERLESS_MSG_STRETCH: take_stretch(replica, from, message, operations); return;
+    case LEADERLESS_MSG_REPORT: take_report(replica, from, message); return;
+    case LEADERLESS_MSG_CONFIRM: leaderless_asked_to_confirm(replica, from, message); return;
+    case LEADERLESS_MSG_ASK: leaderless_replica_asked(replica, from, message); return;
+    case LEADERLESS_MSG_GONE:
+        life_driver_notify(replica, (struct life_event){.kind = LIFE_STREAM_TRIMMED, .peer = from});
+        return;
+    case LEADERLESS_MSG_FETCH:
+        if (message->other != 0) {
+            predecessor_asked(replica, from, message);
+        } else {
+            transfer_asked(replica, from, message);
+        }
+        return;
+    case LEADERLESS_MSG_STATE:
+        if (message->other != 0) {
+            successor_answered(replica, message, operations);
+        } else {
+            transfer_answered(replica, from, message, operations);
+        }
+        return;
+    case LEADERLESS_MSG_CONFIRMED:
+        if (!stranded_confirmed(replica, from, message->request)) {
+            rounds_confirmed(shards, from, message);
+        }
+        return;
+    case LEADERLESS_MSG_APPLIED: rounds_applied(shards, from, message); return;
+    case LEADERLESS_MSG_ANSWER: rounds_answered(shards, from, message); return;
+    case LEADERLESS_MSG_COMPARE: scrub_asked(replica, from, message); return;
+    case LEADERLESS_MSG_COMPARED: scrub_answered(replica, from, message, operations); return;
+    case LEADERLESS_MSG_STABLE: return;
+    }
+}
+
+/* A repeated question whose large answer is on its way: reading the value again would be wasted. */
+static bool is_being_answered(const struct leaderless_shards *shards,
+                              node_id from,
+                              const struct leaderless_message *message)
+{
+    if (message->kind == LEADERLESS_MSG_ASK && message->asks) {
+        return pieces_have(shards->links, from, name_of(LEADERLESS_MSG_ANSWER, 0, message));
+    }
+    return message->kind == LEADERLESS_MSG_FETCH &&
+           pieces_have(shards->links, from, name_of(LEADERLESS_MSG_STATE, 0, message));
+}
+
+/* False when it is malformed. */
+static bool take_message(struct leaderless_shards *shards,
+                         node_id from,
+                         group_id group,
+                         struct bytes body)
+{
+    struct origin_operation *operations = shards->operations;
+    struct leaderless_message message;
+    if (leaderless_message_decode(body, &message, operations, OPERATIONS_MAX) != Q_OK) {
+        return false;
+    }
+    struct leaderless_replica *replica = groups_leaderless(shards->groups, group);
+    if (message.kind == LEADERLESS_MSG_STABLE) {
+        take_stable(shards, from, &message);
+    } else if (replica == NULL && message.kind == LEADERLESS_MSG_REPORT &&
+               message.applied.count > 0 && group_is_leaderless(shards->groups, group) &&
+               !groups_wants_replica(shards->ctx, group) &&
+               shards->drained_ticket <= wal_durable(shards->ctx->wal)) {
+        say_nothing_to_pass_on(shards, from, group);
+    } else if (replica != NULL && !is_being_answered(shards, from, &message)) {
+        take_for_replica(replica, from, &message, operations);
+    }
+    return true;
+}
+
+static void take_piece(struct leaderless_shards *shards, node_id from, struct bytes piece)
+{
+    struct buf whole;
+    if (!pieces_receive(shards->links, from, PIECES_PATH, piece, &whole)) {
+        transfer_note_piece(shards, from, pieces_incoming(shards->links, from));
+        return;
+    }
+    struct reader r = reader_of(buf_bytes(&whole));
+    const uint8_t type = read_u8(&r);
+    if (type == PEER_FORWARD_REPLY) {
+        forward_reply_receive(shards->router, from, &r);
+    } else if (type == PEER_LEADERLESS) {
+        const size_t size = read_u32(&r);
+        const group_id group = read_u32(&r);
+        (void)take_message(shards, from, group, read_bytes(&r, size)); /* Nothing follows it. */
+    }
+    buf_deinit(&whole);
+}
+
+void leaderless_shards_receive(struct leaderless_shards *shards, node_id from, struct reader *r)
+{
+    leaderless_clock_heard(shards, from, read_u64(r));
+    if (shards->operations == NULL) {
+        shards->operations = heap_alloc_raw(OPERATIONS_MAX * sizeof *shards->operations);
+    }
+    while (reader_left(r) > 0 && !r->failed && leaderless_shards_may_run(shards) &&
+           shards->ctx->failure == Q_OK) {
+        const size_t size = read_u32(r);
+        const group_id group = read_u32(r);
+        const struct bytes body = read_bytes(r, size);
+        if (!r->failed && group == PIECES_GROUP) {
+            take_piece(shards, from, body);
+        } else if (r->failed || !take_message(shards, from, group, body)) {
+            return;
+        }
+    }
+}

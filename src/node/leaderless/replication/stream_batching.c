@@ -1,0 +1,139 @@
+/* When the stream of a replica is sent to which peer (decision 0085).
+ *
+ * A message and the sync that it causes cost far more than the writes in it. So a stream leaves at
+ * once only for the peers that a waiting write needs, and for the others once in linger_ms. For
+ * quorum writes those are the peers that confirmed the last one first. The rest are spare: each
+ * acknowledged quorum write renews their wait, so they are called upon when acknowledgements stall.
+ *
+ * Only timing is decided here. What is acknowledged rests on confirmations alone.
+ */
+#include "core/leaderless/rounds/write_round.h"
+#include "node/context/context.h"
+#include "node/leaderless/private.h"
+#include "node/links/peers.h"
+
+/* Times linger_ms that a spare peer waits at most. */
+#define SPARE_LINGERS 4
+
+void leaderless_replica_touch(struct leaderless_replica *replica)
+{
+    if (list_is_empty(&replica->news_link)) {
+        list_append(&replica->shards->news, &replica->news_link);
+    }
+}
+
+void leaderless_replica_hurry(struct leaderless_replica *replica, enum leaderless_level level)
+{
+    replica->urgency = level > replica->urgency ? level : replica->urgency;
+    replica->shards->is_urgent = true;
+    leaderless_replica_touch(replica);
+}
+
+void leaderless_note_quorum(struct leaderless_shards *shards,
+                            const struct holders *holders,
+                            const struct write_round *write)
+{
+    for (size_t i = 0; i < holders->count; i++) {
+        struct peer *peer = links_peer(shards->links, holders->members[i].node);
+        if (peer != NULL) {
+            peer->leaderless->is_spare = !write_round_has(write, peer->id);
+        }
+    }
+    const uint64_t linger_ms = shards->ctx->options.linger_ms;
+    const uint64_t renewed_ms = shards->ctx->now_ms + linger_ms;
+    const uint64_t latest_ms = shards->spares_served_ms + SPARE_LINGERS * linger_ms;
+    shards->spares_at_ms = renewed_ms < latest_ms ? renewed_ms : latest_ms;
+}
+
+bool node_peer_is_spare(const struct leaderless_shards *shards, node_id id)
+{
+    const struct peer *peer = links_peer(shards->links, id);
+    return peer != NULL && peer->leaderless->is_spare;
+}
+
+uint32_t leaderless_fastest(const struct leaderless_shards *shards, const struct holders *holders)
+{
+    uint32_t fastest = holders_live(holders);
+    for (size_t i = 0; i < holders->count; i++) {
+        fastest &= ~((uint32_t)node_peer_is_spare(shards, holders->members[i].node) << i);
+    }
+    return fastest;
+}
+
+/* To the peers that are not spare, or to all when the level needs more than those. */
+static void push_urgent(struct leaderless_replica *replica)
+{
+    const struct holders holders = leaderless_holders(replica->shards, replica->group);
+    const uint32_t fastest = leaderless_fastest(replica->shards, &holders);
+    const bool needs_spares = !holders_suffice(&holders, replica->urgency, fastest);
+    replica->urgency = LEADERLESS_ONE;
+    for (size_t i = 0; i < replica->core.peer_count; i++) {
+        if (needs_spares || !node_peer_is_spare(replica->shards, replica->core.peers[i].node)) {
+            leaderless_replica_push(replica, i);
+        }
+    }
+}
+
+/* False when a spare peer was left out. In a shard without new quorum writes none is. */
+static bool push_lingering(struct leaderless_replica *replica, bool serves_spares)
+{
+    bool is_complete = true;
+    for (size_t i = 0; i < replica->core.peer_count; i++) {
+        const struct leaderless_peer *peer = &replica->core.peers[i];
+        if (serves_spares || replica->awaited <= peer->sent ||
+            !node_peer_is_spare(replica->shards, peer->node)) {
+            leaderless_replica_push(replica, i);
+        } else {
+            is_complete = false;
+        }
+    }
+    return is_complete;
+}
+
+static void push_news(struct leaderless_shards *shards)
+{
+    const bool serves_spares = shards->ctx->now_ms >= shards->spares_at_ms;
+    shards->spares_served_ms = serves_spares ? shards->ctx->now_ms : shards->spares_served_ms;
+    shards->push_at_ms = shards->ctx->now_ms + shards->ctx->options.linger_ms;
+    struct list unfinished;
+    list_init(&unfinished);
+    while (!list_is_empty(&shards->news)) {
+        struct leaderless_replica *replica =
+            LIST_ITEM(shards->news.next, struct leaderless_replica, news_link);
+        list_remove(&replica->news_link);
+        if (!push_lingering(replica, serves_spares)) {
+            list_append(&unfinished, &replica->news_link);
+            shards->push_at_ms = shards->spares_at_ms;
+        }
+        leaderless_feed_wake(replica);
+    }
+    while (!list_is_empty(&unfinished)) {
+        struct list *link = unfinished.next;
+        list_remove(link);
+        list_append(&shards->news, link);
+    }
+}
+
+void leaderless_shards_push(struct leaderless_shards *shards)
+{
+    const struct list *news = &shards->news;
+    for (struct list *link = news->next; link != news && shards->is_urgent; link = link->next) {
+        struct leaderless_replica *replica = LIST_ITEM(link, struct leaderless_replica, news_link);
+        if (replica->urgency != LEADERLESS_ONE) {
+            push_urgent(replica);
+        }
+    }
+    shards->is_urgent = false;
+    if (!list_is_empty(news) && shards->ctx->now_ms >= shards->push_at_ms) {
+        push_news(shards);
+    }
+}
+
+uint64_t leaderless_shards_push_deadline(const struct leaderless_shards *shards)
+{
+    if (list_is_empty(&shards->news)) {
+        return UINT64_MAX;
+    }
+    return shards->is_urgent || shards->push_at_ms < shards->ctx->now_ms ? shards->ctx->now_ms
+                                                                         : shards->push_at_ms;
+}

@@ -1,0 +1,166 @@
+/* What a write has to know before it is made (core/leaderless/rounds/query_phase.h). */
+#include "base/check.h"
+#include "base/err.h"
+#include "node/leaderless/private.h"
+#include "node/leaderless/rounds/round_private.h"
+#include "node/leaderless/storage/crdt_store.h"
+#include "node/leaderless/time/clock_driver.h"
+#include "node/links/resend.h"
+
+/* For a larger value, only its version is requested at first, because it is usually the same. */
+#define SMALL_VALUE_SIZE 4096
+
+/* Finds the token's writes up to `limit` that neither the replica nor any answer has. Stable writes
+ * are here or were lost with their origin, and own writes are in the log. */
+static bool find_gap(const struct round *round,
+                     const struct leaderless_replica *replica,
+                     hlc_time limit,
+                     struct cover_gap *out_gap)
+{
+    const struct leaderless_shards *shards = round->shards;
+    const struct holders holders = leaderless_holders(shards, replica->group);
+    out_gap->had = replica->core.applied;
+    if (round->past_stage != PAST_UNASKED) {
+        (void)vector_merge(&out_gap->had, &round->past.seen);
+    }
+    vector_raise_floor(&out_gap->had, shards->stable.time);
+    (void)vector_raise(&out_gap->had, (struct dot){UINT64_MAX, shards->ctx->self});
+    token_find_missing(&round->token, replica->group, &holders, &out_gap->had, limit,
+                       &out_gap->wanted);
+    return out_gap->wanted.count > 0;
+}
+
+bool round_find_gap(const struct round *round,
+                    const struct leaderless_replica *replica,
+                    struct cover_gap *out_gap)
+{
+    const hlc_time limit = token_merged_time(&round->token);
+    return limit > round->shards->stable.time && find_gap(round, replica, limit, out_gap);
+}
+
+/* A SET where the last writer wins has a fixed reply, and replaces any string unseen. */
+static bool is_overwrite(const struct round *round)
+{
+    const struct request *request = &round->request->request;
+    return round->op->overwrites && (request->flags & REQUEST_SAY_REPLACED) == 0 &&
+           !round->is_addition;
+}
+
+static bool is_covered(const struct round *round, const struct leaderless_replica *replica)
+{
+    struct cover_gap gap;
+    return is_overwrite(round) ? !round_find_gap(round, replica, &gap)
+                               : !find_gap(round, replica, UINT64_MAX, &gap);
+}
+
+static bool must_ask(const struct round *round, const struct leaderless_replica *replica)
+{
+    return round->level >= LEADERLESS_QUORUM ||
+           (round->level == LEADERLESS_CAUSAL && !is_covered(round, replica));
+}
+
+static void begin(struct round *round, struct leaderless_replica *replica)
+{
+    const struct node_context *ctx = round->shards->ctx;
+    const uint64_t deadline_ms = round->request->deadline_ms;
+    const uint64_t half_ms = deadline_ms > ctx->now_ms ? (deadline_ms - ctx->now_ms) / 2 : 0;
+    const uint64_t silence_ms = ctx->options.election_max_ms;
+    past_round_begin(&round->past, round->level,
+                     ctx->now_ms + (half_ms < silence_ms ? half_ms : silence_ms), deadline_ms);
+    /* The clock is above the versions that wait in the log, but after a restart not above all that
+     * read repair has stored. */
+    const struct merging_stored stored = merging_stored_of(replica, round->key);
+    const struct past_answer own = {ctx->self, ctx->view.map->version,
+                                    leaderless_replica_vector(replica), stored.time};
+    past_round_answered(&round->past, &own);
+    round->past.wants_values =
+        stored.size <= SMALL_VALUE_SIZE && (!is_overwrite(round) || merging_is_used(replica));
+    round->past_size = stored.size;
+    round->past_stage = PAST_ASKING;
+}
+
+/* Bit i of `places` stands for holders->members[i]. */
+static void ask(struct round *round, const struct holders *holders, uint32_t places)
+{
+    const uint64_t asked_ms = round->values_asked_ms;
+    const struct leaderless_message message = {
+        .kind = LEADERLESS_MSG_ASK,
+        .map_version = round->shards->ctx->view.map->version,
+        .request = round->number,
+        .number = 1,
+        .asks = round->past.wants_values,
+        .key = round->key,
+    };
+    for (size_t i = 0; i < holders->count; i++) {
+        const struct holder *holder = &holders->members[i];
+        if ((places >> i & 1) != 0 && !past_round_has(&round->past, holder->node) &&
+            resend_admit(round->shards->links, holder->node, asked_ms, round->past_size)) {
+            round->values_asked_ms = message.asks ? round->shards->ctx->now_ms : 0;
+            (void)leaderless_send(round->shards, holder->node, round->request->group, &message, 0);
+        }
+    }
+}
+
+enum past_outcome round_learn_past(struct round *round,
+                                   struct leaderless_replica *replica,
+                                   const struct holders *holders)
+{
+    const uint64_t now_ms = round->shards->ctx->now_ms;
+    /* The round that gave out the stamp has asked a quorum already. */
+    const bool is_ordered = round->copy.kind == COPY_ORDERED && round->level >= LEADERLESS_QUORUM;
+    if (round->past_stage == PAST_KNOWN || is_ordered) {
+        return PAST_DONE;
+    }
+    const bool is_first = round->past_stage == PAST_UNASKED;
+    if (is_first) {
+        if (!must_ask(round, replica)) {
+            return PAST_DONE;
+        }
+        begin(round, replica);
+    }
+    const bool covers = is_covered(round, replica);
+    const enum past_outcome outcome = past_round_judge(&round->past, holders, covers, now_ms);
+    if (outcome == PAST_DONE) {
+        round->past_stage = PAST_KNOWN;
+        round->after = round->past.newest > round->after ? round->past.newest : round->after;
+    } else if (outcome == PAST_WAITS && past_round_is_due(&round->past, now_ms)) {
+        /* Spare replicas are asked when the others are late, or may lack the client's past. */
+        const uint32_t fastest = leaderless_fastest(round->shards, holders);
+        const bool suffice = is_first && covers && holders_suffice(holders, round->level, fastest);
+        ask(round, holders, suffice ? fastest : holders_live(holders));
+    }
+    return outcome;
+}
+
+void round_take_past(struct round *round, node_id from, const struct leaderless_message *answer)
+{
+    struct leaderless_replica *replica = round_replica(round);
+    if (replica == NULL || round->past_stage != PAST_ASKING || past_round_has(&round->past, from)) {
+        return;
+    }
+    struct leaderless_record record = {0};
+    if (answer->record.size > 0) {
+        const int err = leaderless_record_decode(answer->record, &record);
+        Q_CHECK(err == Q_OK); /* The message was decoded. */
+        record.key = round->key;
+    }
+    /* No stamp can be above a version from a wrong clock yet. Other replicas may be enough. */
+    if (hlc_is_ahead(record.version.dot.hlc, leaderless_clock_now_ms(round->shards),
+                     ORIGIN_CLOCK_DRIFT_MS)) {
+        return;
+    }
+    const bool is_needed = record.is_merged || !is_overwrite(round);
+    if (is_needed && version_exists(&record.version) && merging_is_news(replica, &record)) {
+        if (record.is_head) {
+            past_round_want_values(&round->past);
+            return;
+        }
+        /* The write follows it in the log, so nothing has to wait for the disk. */
+        if (!leaderless_log_repair(replica, answer->record, NULL)) {
+            return;
+        }
+    }
+    const struct past_answer past = {from, answer->map_version, &answer->applied,
+                                     record.version.dot.hlc};
+    past_round_answered(&round->past, &past);
+}

@@ -1,0 +1,176 @@
+#include "node/leaderless/storage/change_feed.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "base/mark.h"
+#include "node/context/context.h"
+#include "node/context/payload.h"
+#include "node/leaderless/private.h"
+#include "node/leaderless/shards.h"
+#include "node/leaderless/storage/expired_values.h"
+#include "node/links/peers.h"
+#include "node/router/request/requests.h"
+
+/* A source that owes an answer for so long is given up; well above what a question may wait there.
+ */
+#define SOURCE_PATIENCE_MS 2000
+
+void leaderless_feed_init(struct leaderless_replica *replica)
+{
+    changes_init(&replica->feed.changes);
+    list_init(&replica->feed.waiting);
+}
+
+void leaderless_feed_deinit(struct leaderless_replica *replica)
+{
+    while (!list_is_empty(&replica->feed.waiting)) {
+        request_refuse(replica->shards->router,
+                       LIST_ITEM(replica->feed.waiting.next, struct node_request, link), "TRYAGAIN",
+                       "the replica has gone; ask once more");
+    }
+    changes_clear(replica->shards->groups, &replica->feed.changes);
+}
+
+/* ---- remembering ---- */
+
+static bool is_watched(const struct leaderless_replica *replica)
+{
+    return replica->feed.changes.source.node != NODE_NONE;
+}
+
+static void add(struct leaderless_replica *replica, struct change change)
+{
+    change.index = replica->feed.changes.last + 1;
+    changes_add(replica->shards->groups, &replica->feed.changes, &change);
+}
+
+/* Infers a write's operation from its cells; OP_NOTHING when there are none. */
+static enum op op_of(const struct cells *cells, struct dot write)
+{
+    enum op op = OP_NOTHING;
+    struct reader r = reader_of(cells->bytes);
+    struct cell cell;
+    while (cells_next(&r, &cell)) {
+        if (dot_compare(cell.dot, write) != 0) {
+            continue;
+        }
+        switch (cell.kind) {
+        case CELL_TEXT:
+        case CELL_SIBLING: op = cell.is_gone ? op : OP_SET; break;
+        case CELL_COUNT: op = OP_INCRBY; break;
+        case CELL_MEMBER: op = cell.is_gone ? OP_SREM : OP_SADD; break;
+        case CELL_FIELD: op = cell.is_gone ? OP_HDEL : OP_HSET; break;
+        case CELL_HISTORY:
+        case CELL_COVER: break;
+        }
+        if (op == OP_SET) {
+            break; /* Its other cells are what it has replaced. */
+        }
+    }
+    return op;
+}
+
+void leaderless_feed_note(struct leaderless_replica *replica,
+                          const struct version *before,
+                          const struct leaderless_record *news,
+                          const struct version *after)
+{
+    if (!is_watched(replica) || (version_is_gone(before, 0) && version_is_gone(after, 0))) {
+        return;
+    }
+    if (after->stamp.hlc != 0 && dot_compare(before->stamp, after->stamp) == 0) {
+        return; /* Another copy of the same write. */
+    }
+    if (!news->is_merged && expired_values_emptied_at(news) != 0) {
+        return; /* The expiry is reported when the key is purged. */
+    }
+    struct change change = {.op = OP_SET, .is_gone = version_is_gone(after, 0), .key = news->key};
+    struct cells cells = {0};
+    const bool is_sound = !news->is_merged || cells_read(news->value, &cells);
+    Q_CHECK(is_sound);
+    /* The whole value of another replica may bring writes of several origins. */
+    for (size_t i = 0; i < cells.seen.count; i++) {
+        change.version = cells.seen.entries[i];
+        if (dot_compare(change.version, news->version.dot) != 0 &&
+            !vector_covers(leaderless_replica_vector(replica), change.version)) {
+            change.op = op_of(&cells, change.version);
+            add(replica, change);
+        }
+    }
+    change.version = version_stamp(&news->version);
+    change.op = news->is_merged ? op_of(&cells, news->version.dot) : OP_SET;
+    add(replica, change);
+}
+
+void leaderless_feed_note_purged(void *context, const struct leaderless_record *record)
+{
+    struct leaderless_replica *replica = context;
+    if (is_watched(replica) && !record->version.is_tombstone) {
+        add(replica, (struct change){.version = expired_values_version(record),
+                                     .op = OP_TICK,
+                                     .is_gone = true,
+                                     .key = record->key});
+        leaderless_replica_touch(replica);
+    }
+}
+
+void leaderless_feed_wake(struct leaderless_replica *replica)
+{
+    /* The list is detached first, because an answer may add or cancel waiting requests. */
+    struct list due;
+    list_init(&due);
+    struct list *link = replica->feed.waiting.next;
+    while (link != &replica->feed.waiting) {
+        struct node_request *request = LIST_ITEM(link, struct node_request, link);
+        link = link->next;
+        if ((raft_index)request->request.a <= replica->feed.changes.last) {
+            list_remove(&request->link);
+            list_append(&due, &request->link);
+        }
+    }
+    while (!list_is_empty(&due)) {
+        link = list_first(&due);
+        list_remove(link);
+        leaderless_feed_read(replica, LIST_ITEM(link, struct node_request, link));
+    }
+}
+
+/* ---- answering ---- */
+
+static struct change_source source_of(const struct request *asked)
+{
+    return asked->arg_count > 1 ? change_source_decode(asked->args[1]) : (struct change_source){0};
+}
+
+bool leaderless_feed_forward(struct leaderless_shards *shards, struct node_request *request)
+{
+    const struct peer *source = links_peer(shards->links, source_of(&request->request).node);
+    if (source == NULL || request_is_remote(request) || request->attempts > 0 ||
+        (source->asked_at_ms != 0 &&
+         shards->ctx->now_ms >= source->asked_at_ms + SOURCE_PATIENCE_MS)) {
+        return false;
+    }
+    Q_MARK(CHANGES_SOURCE_ASKED);
+    request->attempts++;
+    return forward_send(shards->router, request, source->id);
+}
+
+void leaderless_feed_read(struct leaderless_replica *replica, struct node_request *request)
+{
+    struct leaderless_shards *shards = replica->shards;
+    struct changes *changes = &replica->feed.changes;
+    if (!is_watched(replica)) {
+        changes->source = (struct change_source){
+            shards->ctx->self, prng_between(&shards->ctx->prng, 1, CHANGE_EPOCH_MAX)};
+    }
+    struct request asked = request->request;
+    if (!change_source_is_same(source_of(&asked), changes->source)) {
+        Q_MARK_IF(CHANGES_SOURCE_GONE, asked.a > 0);
+        asked.a = 0;
+    }
+    if ((raft_index)asked.a > changes->last && asked.b == CHANGES_WAIT) {
+        request_wait(request, REQUEST_DUE, &replica->feed.waiting);
+        return;
+    }
+    changes_answer(shards->router, changes, request, &asked);
+}

@@ -1,0 +1,176 @@
+#include "node/leaderless/storage/expired_values.h"
+
+#include "base/err.h"
+#include "base/min_max.h"
+#include "core/leaderless/empty_copy.h"
+#include "db/machine/versions.h"
+#include "node/context/context.h"
+#include "node/groups/disk_admission.h"
+#include "node/groups/disk_space.h"
+#include "node/leaderless/private.h"
+#include "node/leaderless/time/clock_driver.h"
+
+/* The first replica waits so long after an expiry, and each other one that much longer, so that one
+ * copy is enough as a rule. It exceeds the time by which a write may be ahead of a clock. */
+#define DELAY_MS 2000
+/* A copy of a smaller value would free next to nothing. */
+#define VALUE_SIZE_MIN 32
+/* What one tick may read. */
+#define READ_KEYS_MAX 256
+#define READ_SIZE_MAX ((size_t)1 << 20)
+
+struct batch {
+    struct leaderless_replica *replica;
+    hlc_time until; /* Strings that expire later are left alone. */
+    size_t read_count;
+    size_t read_size;
+};
+
+/* The record's string as a plain version. Returns the size of its value. */
+static size_t string_of(const struct leaderless_record *record, struct version *out_version)
+{
+    if (!record->is_merged) {
+        *out_version = record->version;
+        return record->value.size;
+    }
+    struct cells cells;
+    const bool is_sound = cells_read(record->value, &cells); /* Decoding has checked them. */
+    Q_CHECK(is_sound);
+    struct reader r = reader_of(cells.bytes);
+    struct cell first;
+    *out_version = cells_text_version(&cells);
+    if (!cells_next(&r, &first) || first.kind != CELL_TEXT) {
+        return 0;
+    }
+    out_version->expires = first.expires;
+    return first.text.size;
+}
+
+/* `version` is that of the string in `expired`. False if the copy cannot be logged now. */
+static bool write_copy(struct leaderless_replica *replica,
+                       const struct leaderless_record *expired,
+                       struct version version)
+{
+    struct leaderless_shards *shards = replica->shards;
+    const struct bytes key = expired->key;
+    const size_t most = LEADERLESS_RECORD_HEAD_MAX + key.size;
+    const hlc_time after = max_u64(max_u64(version.dot.hlc, version.expires), replica->since);
+    hlc_time time = 0;
+    if (!disk_intake_takes(shards->groups, replica->group, INTAKE_FREEING, key.size) ||
+        !leaderless_clock_stamp(shards, after, &time)) {
+        return false;
+    }
+    version.stamp = version_stamp(&version);
+    version.dot = (struct dot){time, shards->ctx->self};
+    struct leaderless_record record = {.version = version, .key = key};
+    /* A reader that finds the key expired depends on what the string's writer had seen. */
+    if (expired->has_deps) {
+        record.deps = expired->deps;
+        token_settle(&record.deps, shards->stable.time);
+        record.has_deps = token_is_kept(&record.deps, shards->stable.time);
+    }
+    struct buf *scratch = &shards->ctx->scratch;
+    buf_clear(scratch);
+    struct writer w = writer_of(buf_reserve(scratch, most), most);
+    leaderless_record_encode(&record, &w);
+    Q_CHECK(!w.failed);
+    struct payload *payload = payload_new(writer_size(&w));
+    memcpy(payload->data, w.start, payload->size);
+    leaderless_log_own_write(replica, payload, time, NULL);
+    return true;
+}
+
+static bool visit(void *context, const struct leaderless_record *record)
+{
+    struct batch *batch = context;
+    if (batch->read_count == READ_KEYS_MAX || batch->read_size >= READ_SIZE_MAX) {
+        leaderless_shards_are_busy(batch->replica->shards);
+        return false;
+    }
+    batch->read_count++;
+    batch->read_size += record->value.size;
+    struct version version;
+    const bool is_due = string_of(record, &version) >= VALUE_SIZE_MIN && version.expires != 0 &&
+                        version.expires <= batch->until;
+    return !is_due || write_copy(batch->replica, record, version);
+}
+
+static bool is_space_short(const struct groups *groups)
+{
+    const struct disk_status status = node_disk_status(groups);
+    return disk_status_is_short(&status) || disk_space_has_short_peer(groups);
+}
+
+static uint64_t delay_ms(const struct leaderless_replica *replica)
+{
+    uint64_t ms = DELAY_MS + leaderless_copy_window_ms(replica->shards);
+    for (size_t i = 0; i < replica->core.peer_count; i++) {
+        ms += replica->core.peers[i].node < replica->ctx->self ? DELAY_MS : 0;
+    }
+    return ms;
+}
+
+void expired_values_tick(struct leaderless_replica *replica)
+{
+    struct leaderless_shards *shards = replica->shards;
+    struct node_context *ctx = replica->ctx;
+    const struct shard_meta *meta = &replica->machine.meta;
+    if (meta->expiring_count == 0 || !is_space_short(shards->groups) ||
+        !node_has_version(ctx, CLUSTER_VERSION_5) || !leaderless_replica_may_serve(replica) ||
+        replica->life.sealed != 0 || leaderless_clock_awaits_ceiling(shards) ||
+        leaderless_replica_is_backlogged(replica)) {
+        return;
+    }
+    /* Earlier keys are being purged. */
+    const uint64_t from_ms = max_u64(meta->expiring_from_ms, hlc_to_ms(shards->stable.time) + 1);
+    const uint64_t until_ms = minus_u64(leaderless_clock_earliest_ms(shards), delay_ms(replica));
+    struct batch batch = {.replica = replica, .until = hlc_from_ms(until_ms)};
+    node_judge_read(ctx, stored_walk_expiring(&replica->machine, &replica->expired_position,
+                                              from_ms, until_ms, visit, &batch));
+}
+
+hlc_time expired_values_emptied_at(const struct leaderless_record *record)
+{
+    struct version version;
+    const bool is_empty = string_of(record, &version) == 0;
+    return is_empty && version_is_empty_copy(&version) ? version.expires : 0;
+}
+
+static bool decode_empty_copy(struct bytes encoded, struct leaderless_record *out_record)
+{
+    return !leaderless_record_merges(encoded) &&
+           leaderless_record_decode(encoded, out_record) == Q_OK &&
+           expired_values_emptied_at(out_record) != 0;
+}
+
+bool expired_values_is_empty_copy(struct bytes encoded)
+{
+    struct leaderless_record record;
+    return decode_empty_copy(encoded, &record);
+}
+
+bool expired_values_is_obsolete(struct leaderless_replica *replica, struct bytes encoded)
+{
+    struct leaderless_record copy;
+    if (!decode_empty_copy(encoded, &copy)) {
+        return false;
+    }
+    struct stored_version stored;
+    const int err = stored_read(&replica->machine, copy.key, &stored);
+    if (err != Q_OK) {
+        node_judge_read(replica->ctx, err);
+        return true;
+    }
+    struct version held;
+    (void)string_of(&stored.record, &held); /* Its size is of no interest. */
+    stored_release(&replica->machine, &stored);
+    return dot_compare(version_stamp(&held), copy.version.stamp) != 0;
+}
+
+struct dot expired_values_version(const struct leaderless_record *record)
+{
+    struct version string;
+    (void)string_of(record, &string); /* Its size is of no interest. */
+    const bool is_newest = dot_compare(string.dot, record->version.dot) == 0;
+    return is_newest && version_is_empty_copy(&string) ? string.stamp : record->version.dot;
+}

@@ -1,0 +1,414 @@
+/* Makes a directory a member of the recovered cluster.
+ *
+ *   order written -> log and state changed -> map -> identity -> order removed
+ *
+ * The order (a file with the plan's hash) is there from before the first change until after the
+ * last, and no node starts while it is: so a crash in between cannot be noticed but by applying the
+ * plan again. Each step can be done twice. All records of the log are one batch, there as a whole
+ * or not at all; the map goes from the old cluster to the new one only when they are durable, and
+ * says at a second try that they are.
+ */
+#include "base/check.h"
+#include "base/err.h"
+#include "base/mark.h"
+#include "base/os/heap.h"
+#include "node/context/context.h"
+#include "node/context/data_version.h"
+#include "node/context/whole_file.h"
+#include "node/control/disaster/excluded_nodes.h"
+#include "node/control/disaster/recover.h"
+#include "node/control/lifecycle/lifecycle.h"
+#include "node/groups/groups.h"
+#include "node/leaderless/moves/life_driver.h"
+#include "node/offline/offline_node.h"
+#include "node/raft/replica.h"
+
+#include <stdio.h>
+
+#define KEPT_PATH_MAX 48
+
+static const uint8_t magic[8] = {'Q', 'R', 'T', 'O', 'R', 'D', 'E', 'R'};
+
+static const struct whole_file order_kind = {.path = RESCUE_ORDER_PATH,
+                                             .path_new = RESCUE_ORDER_PATH_NEW,
+                                             .magic = magic,
+                                             .version = 1,
+                                             .body_max = 8};
+
+/* What is being done to which directory. */
+struct rescue {
+    const struct rescue_disk *disk;
+    const struct rescue_plan *plan;
+    const struct rescue_survey *survey; /* Of this directory. */
+    struct identity identity;
+    bool has_begun; /* An earlier try was interrupted. */
+    char *error;
+    size_t error_size;
+};
+
+static int complain(const struct rescue *rescue, const char *what, int err)
+{
+    (void)snprintf(rescue->error, rescue->error_size,
+                   "%s failed: %s; when that is mended, apply the same plan again", what,
+                   err_text(err));
+    return err;
+}
+
+/* ---- the order ---- */
+
+static int load_order(struct rescue *rescue)
+{
+    struct buf body = {0};
+    uint16_t version = 0;
+    int err = whole_file_load(&order_kind, rescue->disk->files, &body, &version);
+    struct reader r = reader_of(buf_bytes(&body));
+    const uint64_t hash = read_u64(&r);
+    buf_deinit(&body);
+    if (err == Q_ENOTFOUND) {
+        return Q_OK;
+    }
+    if (err != Q_OK) {
+        return complain(rescue, "reading the file " RESCUE_ORDER_PATH, err);
+    }
+    if (r.failed || hash != rescue->plan->hash) {
+        (void)snprintf(rescue->error, rescue->error_size,
+                       "another plan (%016llx) has been applied to a part of this directory: apply "
+                       "that one to its end, here and everywhere",
+                       (unsigned long long)hash);
+        return Q_ESTALE;
+    }
+    Q_MARK(RESCUE_AGAIN);
+    rescue->has_begun = true;
+    return Q_OK;
+}
+
+static int store_order(const struct rescue *rescue)
+{
+    uint8_t body[8];
+    struct writer w = writer_of(body, sizeof body);
+    write_u64(&w, rescue->plan->hash);
+    return whole_file_store(&order_kind, rescue->disk->files, bytes_of(body, sizeof body));
+}
+
+/* ---- what is kept ---- */
+
+static int read_whole(struct files *files, const char *path, struct buf *out)
+{
+    struct file *file = NULL;
+    uint64_t size = 0;
+    size_t got = 0;
+    int err = files->open(files->context, path, false, &file);
+    if (err != Q_OK) {
+        return err;
+    }
+    err = files->size(files->context, file, &size);
+    if (err == Q_OK) {
+        err = files->read(files->context, file, 0, buf_reserve(out, (size_t)size), (size_t)size,
+                          &got);
+    }
+    files->close(files->context, file);
+    buf_added(out, got);
+    return err == Q_OK && got < size ? Q_EIO : err;
+}
+
+static int write_whole(struct files *files, const char *path, struct bytes contents)
+{
+    struct file *file = NULL;
+    int err = files->remove(files->context, path); /* Of an earlier try. */
+    if (err == Q_OK || err == Q_ENOTFOUND) {
+        err = files->open(files->context, path, true, &file);
+    }
+    if (err != Q_OK) {
+        return err;
+    }
+    err = files->write(files->context, file, 0, contents);
+    if (err == Q_OK) {
+        err = files->sync(files->context, file);
+    }
+    files->close(files->context, file);
+    return err;
+}
+
+static int keep_copy(struct files *files, const char *directory, const char *path)
+{
+    char kept[KEPT_PATH_MAX];
+    const int length = snprintf(kept, sizeof kept, "%s/%s", directory, path);
+    Q_CHECK(length > 0 && (size_t)length < sizeof kept);
+    struct buf contents = {0};
+    int err = read_whole(files, path, &contents);
+    if (err == Q_OK) {
+        err = write_whole(files, kept, buf_bytes(&contents));
+    }
+    buf_deinit(&contents);
+    return err == Q_ENOTFOUND ? Q_OK : err; /* A founder has no map of its own at first. */
+}
+
+static int keep_copies(const struct rescue *rescue)
+{
+    struct files *files = rescue->disk->files;
+    char directory[KEPT_PATH_MAX];
+    (void)snprintf(directory, sizeof directory, RESCUE_KEPT_FORMAT,
+                   (unsigned long long)rescue->plan->former_id);
+    int err = files->make_directory(files->context, directory);
+    if (err == Q_OK) {
+        err = keep_copy(files, directory, IDENTITY_PATH);
+    }
+    if (err == Q_OK) {
+        err = keep_copy(files, directory, VIEW_PATH);
+    }
+    if (err == Q_OK) {
+        err = files->sync_directory(files->context, directory);
+    }
+    return err == Q_OK ? files->sync_directory(files->context, "") : err;
+}
+
+/* ---- the log ---- */
+
+/* The directory is what the plan was made from. */
+static bool is_as_surveyed(const struct node *node, const struct rescue_survey *survey)
+{
+    bool is_same = groups_replica_count(node->groups) == survey->row_count;
+    for (size_t i = 0; is_same && i < survey->row_count; i++) {
+        const struct rescue_row *row = &survey->rows[i];
+        const struct raft *raft = &groups_replica_at(node->groups, i)->raft;
+        is_same = groups_replica_at(node->groups, i)->group == row->group &&
+                  raft->hard.term == row->term && raft->log.last_index == row->last_index &&
+                  raft_log_last_term(&raft->log) == row->last_term;
+    }
+    for (size_t i = 0; is_same && i < survey->leaderless_count; i++) {
+        const struct leaderless_replica *replica =
+            groups_leaderless(node->groups, survey->leaderless[i].group);
+        is_same = replica != NULL && replica->last == survey->leaderless[i].last_index;
+    }
+    return is_same && leaderless_shards_count(node->leaderless) == survey->leaderless_count;
+}
+
+/* From here on this replica votes alone. */
+static void take_over(struct replica *replica, raft_term term)
+{
+    const struct raft *raft = &replica->raft;
+    if (raft_log_last_term(&raft->log) == term) {
+        return; /* Done at an earlier try. */
+    }
+    const struct raft_configuration alone = {.voters = {replica->ctx->self}, .voter_count = 1};
+    uint8_t payload[RAFT_CONFIGURATION_SIZE_MAX];
+    struct writer w = writer_of(payload, sizeof payload);
+    raft_configuration_encode(&alone, &w);
+    const struct wal_entry entry = {.stream = replica->group,
+                                    .index = raft->log.last_index + 1,
+                                    .term = term,
+                                    .hlc = hlc_now(&replica->clock, 0),
+                                    .kind = RAFT_ENTRY_CONFIG,
+                                    .payload = bytes_of(payload, writer_size(&w))};
+    (void)wal_append_entry(replica->ctx->wal, &entry);
+    replica->fence.at = 0; /* There is no better state to replace this one by. */
+    (void)replica_save_state(replica, (struct raft_hard_state){.term = term});
+}
+
+/* Retires whatever this directory has of the group. If the log goes on elsewhere, a later replica
+ * here votes only for a log that has the source's new term. That replaces any earlier promise,
+ * which the source's shorter log might never reach. */
+static void give_up(struct node_context *ctx, const struct rescue_group *group)
+{
+    const bool goes_on = group->fate == RESCUE_FORCED && group->group != CLUSTER_GROUP_ROOT;
+    const raft_term term = goes_on ? group->term : 0;
+    const struct group_state state = {.hard.term = term, .promised_term = term, .is_retired = true};
+    uint8_t bytes[GROUP_STATE_SIZE_MAX];
+    struct writer w = writer_of(bytes, sizeof bytes);
+    group_state_write(&w, &state);
+    Q_CHECK(!w.failed);
+    (void)wal_append_state(ctx->wal, group->group, bytes_of(bytes, writer_size(&w)));
+    (void)wal_append_reset(ctx->wal, group->group);
+}
+
+/* Whether this directory drops what it has of the group: the group begins anew, or goes on from a
+ * log that a retired replica here, or a quarantined one, may be ahead of. */
+static bool is_given_up(const struct rescue *rescue, const struct rescue_group *group)
+{
+    const struct rescue_row *row = rescue_survey_row(rescue->survey, group->group);
+    if (group->is_leaderless) {
+        return false;
+    }
+    if (group->group == CLUSTER_GROUP_ROOT || group->fate == RESCUE_EMPTY) {
+        return true;
+    }
+    if (group->fate == RESCUE_WHOLE || group->source == rescue->survey->self) {
+        return false;
+    }
+    if (row == NULL) {
+        return true; /* A survey does not list retired replicas. */
+    }
+    for (size_t i = 0; i < rescue->plan->survey_count; i++) {
+        const struct rescue_survey *survey = &rescue->plan->surveys[i];
+        if (survey->self == group->source) {
+            return rescue_compare_logs(row, rescue_survey_row(survey, group->group)) > 0;
+        }
+    }
+    return false;
+}
+
+/* The replicas that are left have to compare what they have of those that are not. Where none has
+ * ever had everything, what one has is the whole now. */
+static void go_on_with_copy(const struct rescue *rescue,
+                            const struct rescue_group *group,
+                            const struct groups *groups)
+{
+    struct leaderless_replica *replica = groups_leaderless(groups, group->group);
+    if (replica == NULL || !cluster_members_have(&group->leaderless, rescue->survey->self)) {
+        return;
+    }
+    life_driver_rescued(replica);
+}
+
+static void change_log(const struct rescue *rescue, struct node *node)
+{
+    for (size_t i = 0; i < rescue->plan->group_count; i++) {
+        const struct rescue_group *group = &rescue->plan->groups[i];
+        if (group->is_leaderless) {
+            go_on_with_copy(rescue, group, node->groups);
+        } else if (is_given_up(rescue, group)) {
+            give_up(node->ctx, group);
+        } else if (group->fate == RESCUE_FORCED && group->source == rescue->survey->self) {
+            struct replica *replica = groups_replica(node->groups, group->group);
+            Q_CHECK(replica != NULL);
+            take_over(replica, group->term);
+        }
+    }
+}
+
+/* After the log: rows without a record that ends them would be taken for a lost log. The removal of
+ * a staged snapshot is made durable first, or the next start could install it in their place. */
+static int delete_rows(const struct rescue *rescue, struct node_context *ctx)
+{
+    int err = snapshot_sync_names(ctx);
+    for (size_t i = 0; i < rescue->plan->group_count && err == Q_OK; i++) {
+        if (is_given_up(rescue, &rescue->plan->groups[i])) {
+            err = groups_delete_rows(ctx, rescue->plan->groups[i].group);
+        }
+    }
+    return err == Q_OK ? ctx->engine->ops->flush(ctx->engine, true) : err;
+}
+
+static int begin(const struct rescue *rescue, const struct node *node)
+{
+    if (!is_as_surveyed(node, rescue->survey)) {
+        (void)snprintf(rescue->error, rescue->error_size,
+                       "the directory has changed since the plan was made: its node has run again; "
+                       "stop it, and make a new plan from all directories");
+        return Q_ESTALE;
+    }
+    int err = keep_copies(rescue);
+    if (err != Q_OK) {
+        return complain(rescue, "keeping copies of " IDENTITY_PATH " and " VIEW_PATH, err);
+    }
+    err = store_order(rescue);
+    return err == Q_OK ? Q_OK : complain(rescue, "writing the file " RESCUE_ORDER_PATH, err);
+}
+
+static int change_groups(const struct rescue *rescue)
+{
+    struct jar jar;
+    int err = jar_open(&jar, rescue->disk, &rescue->identity, rescue->error, rescue->error_size);
+    if (err != Q_OK) {
+        return err;
+    }
+    if (!rescue->has_begun) {
+        err = begin(rescue, jar.node);
+    }
+    if (err == Q_OK) {
+        change_log(rescue, jar.node);
+        err = jar_write_log(&jar);
+        err = err == Q_OK ? Q_OK : complain(rescue, "writing the log", err);
+    }
+    if (err == Q_OK) {
+        err = delete_rows(rescue, jar.node->ctx);
+        err = err == Q_OK ? Q_OK : complain(rescue, "deleting from db/", err);
+    }
+    jar_close(&jar);
+    return err;
+}
+
+/* ---- map and identity ---- */
+
+/* The stored map is the new cluster's: the log was changed before it was written. */
+static bool has_new_map(const struct rescue *rescue)
+{
+    struct view view;
+    view_init(&view);
+    const int err = view_load(&view, rescue->disk->files);
+    const bool is_new = err == Q_OK && view.map->cluster_id == rescue->plan->map->cluster_id;
+    view_deinit(&view);
+    return is_new;
+}
+
+static int change_files(struct rescue *rescue)
+{
+    struct files *files = rescue->disk->files;
+    const struct view view = {.map = rescue->plan->map};
+    int err = data_version_raise(files, view.map->cluster_version);
+    if (err != Q_OK) {
+        return complain(rescue, "writing the file " DATA_VERSION_PATH, err);
+    }
+    err = view_store(&view, files);
+    if (err != Q_OK) {
+        return complain(rescue, "writing the file " VIEW_PATH, err);
+    }
+    err = rescued_store(files, rescue->plan);
+    if (err != Q_OK) {
+        return complain(rescue, "writing the file " RESCUED_PATH, err);
+    }
+    struct identity *identity = &rescue->identity;
+    identity->cluster_id = rescue->plan->map->cluster_id;
+    memset(&identity->map, 0, sizeof identity->map); /* It has founded another one. */
+    err = identity_store(files, identity);
+    return err == Q_OK ? Q_OK : complain(rescue, "writing the file " IDENTITY_PATH, err);
+}
+
+/* NULL when the plan does not know the directory. */
+static const struct rescue_survey *find_survey(const struct rescue *rescue)
+{
+    for (size_t i = 0; i < rescue->plan->survey_count; i++) {
+        if (rescue->plan->surveys[i].nonce == rescue->identity.nonce) {
+            return &rescue->plan->surveys[i];
+        }
+    }
+    return NULL;
+}
+
+int rescue_apply(const struct rescue_disk *disk,
+                 const struct rescue_plan *plan,
+                 char *error,
+                 size_t error_size)
+{
+    struct rescue rescue = {.disk = disk, .plan = plan, .error = error, .error_size = error_size};
+    int err = identity_load(disk->files, &rescue.identity);
+    if (err != Q_OK) {
+        return complain(&rescue, "reading the file " IDENTITY_PATH, err);
+    }
+    rescue.survey = find_survey(&rescue);
+    if (rescue.survey == NULL) {
+        (void)snprintf(error, error_size,
+                       "the plan was made without this directory: it would be left behind. Make a "
+                       "new plan from all directories that are left");
+        return Q_EINVAL;
+    }
+    err = load_order(&rescue);
+    if (err != Q_OK) {
+        return err;
+    }
+    const bool is_new = rescue.identity.cluster_id == plan->map->cluster_id;
+    if (is_new && !rescue.has_begun) {
+        return Q_OK;
+    }
+    if (!is_new && !(rescue.has_begun && has_new_map(&rescue))) {
+        err = change_groups(&rescue);
+    }
+    if (err == Q_OK && !is_new) {
+        err = change_files(&rescue);
+    }
+    if (err == Q_OK) {
+        err = whole_file_remove(disk->files, RESCUE_ORDER_PATH);
+        err = err == Q_OK ? Q_OK : complain(&rescue, "removing the file " RESCUE_ORDER_PATH, err);
+    }
+    return err;
+}

@@ -1,0 +1,99 @@
+/* Leaderless shards in a rescue. There is no log that is the best: whoever has a copy goes on with
+ * it, and gives the others what they lack. What only lost disks had is gone. */
+#include "node/offline/recover/leaderless.h"
+
+#include "base/mark.h"
+#include "node/control/disaster/recover.h"
+
+const struct rescue_leaderless *rescue_survey_leaderless(const struct rescue_survey *survey,
+                                                         group_id group)
+{
+    for (size_t i = 0; i < survey->leaderless_count; i++) {
+        if (survey->leaderless[i].group == group) {
+            return &survey->leaderless[i];
+        }
+    }
+    return NULL;
+}
+
+static const struct rescue_leaderless *copy_at(const struct rescue_plan *plan,
+                                               node_id id,
+                                               group_id group)
+{
+    for (size_t i = 0; i < plan->survey_count; i++) {
+        if (plan->surveys[i].self == id) {
+            return rescue_survey_leaderless(&plan->surveys[i], group);
+        }
+    }
+    return NULL;
+}
+
+/* It has had everything, or has it as a replica of a shard that has just taken over. */
+static bool is_whole(const struct rescue_plan *plan, const struct rescue_leaderless *copy)
+{
+    const struct cluster_shard *shard = cluster_map_shard(plan->old_map, copy->group);
+    const struct cluster_keyspace *keyspace = cluster_map_keyspace(plan->old_map, shard->keyspace);
+    return copy->is_whole || (copy->filled != 0 && copy->filled == keyspace->filled);
+}
+
+/* Those of the set who have all that there was once, in its order. Returns how many. */
+static size_t add_whole(const struct rescue_plan *plan,
+                        const struct cluster_members *set,
+                        struct rescue_group *group)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < set->count; i++) {
+        const struct rescue_leaderless *copy = copy_at(plan, set->nodes[i], group->group);
+        if (copy == NULL || !is_whole(plan, copy)) {
+            continue;
+        }
+        count++;
+        if (!cluster_members_have(&group->leaderless, set->nodes[i]) &&
+            group->leaderless.count < CLUSTER_REPLICAS_MAX) {
+            group->leaderless.nodes[group->leaderless.count++] = set->nodes[i];
+        }
+    }
+    return count;
+}
+
+/* A copy that had not been given everything yet is better than none. */
+static void add_best_part(const struct rescue_plan *plan, struct rescue_group *group)
+{
+    const struct rescue_leaderless *best = NULL;
+    for (size_t i = 0; i < plan->survey_count; i++) {
+        const struct rescue_leaderless *copy =
+            rescue_survey_leaderless(&plan->surveys[i], group->group);
+        if (copy != NULL && (best == NULL || copy->last_index > best->last_index)) {
+            best = copy;
+            group->leaderless =
+                (struct cluster_members){.count = 1, .nodes = {plan->surveys[i].self}};
+        }
+    }
+}
+
+void rescue_judge_copies(const struct rescue_plan *plan,
+                         const struct cluster_shard *shard,
+                         struct rescue_group *group)
+{
+    const size_t now = add_whole(plan, &shard->replicas, group);
+    const size_t next = add_whole(plan, &shard->target, group);
+    (void)add_whole(plan, &shard->abandoned, group);
+    if (group->leaderless.count == 0) {
+        add_best_part(plan, group);
+    }
+    const bool have_quorum = now > shard->replicas.count / 2 && next > shard->target.count / 2;
+    group->fate = group->leaderless.count == 0 ? RESCUE_EMPTY
+                  : have_quorum                ? RESCUE_WHOLE
+                                               : RESCUE_FORCED;
+    group->source = group->leaderless.count > 0
+                        ? group->leaderless.nodes[0]
+                        : plan->surveys[group->group % plan->survey_count].self;
+    for (size_t i = 0; i < plan->survey_count; i++) {
+        const struct rescue_leaderless *copy =
+            rescue_survey_leaderless(&plan->surveys[i], group->group);
+        if (copy != NULL && copy->last_ms > group->certain_ms) {
+            group->certain_ms = copy->last_ms;
+        }
+    }
+    Q_MARK_IF(RESCUE_COPIES, group->fate != RESCUE_EMPTY);
+}

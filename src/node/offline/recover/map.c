@@ -1,0 +1,239 @@
+#include "node/offline/recover/map.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "base/os/heap.h"
+#include "core/cluster/change/map_edit.h"
+#include "core/cluster/processes.h"
+#include "db/map_buf.h"
+
+/* ---- the old one ---- */
+
+static const struct cluster_map *newest_seen(const struct rescue_survey *surveys, size_t count)
+{
+    const struct cluster_map *newest = surveys[0].map;
+    for (size_t i = 1; i < count; i++) {
+        if (surveys[i].map->version > newest->version) {
+            newest = surveys[i].map;
+        }
+    }
+    return newest;
+}
+
+/* What the best log of group 0 leads to; NULL when there is none. */
+static const struct cluster_map *newest_logged(const struct rescue_survey *surveys, size_t count)
+{
+    const struct rescue_row *best = NULL;
+    const struct cluster_map *map = NULL;
+    for (size_t i = 0; i < count; i++) {
+        const struct rescue_row *row = rescue_survey_row(&surveys[i], CLUSTER_GROUP_ROOT);
+        if (row != NULL && surveys[i].root_map != NULL &&
+            (best == NULL || rescue_compare_logs(row, best) > 0)) {
+            best = row;
+            map = surveys[i].root_map;
+        }
+    }
+    return map;
+}
+
+/* `later` is `map` and changes of it, not another history: what changed since, put into the one,
+ * gives the other. */
+static bool leads_to(const struct cluster_map *map, const struct cluster_map *later)
+{
+    struct cluster_map *merged = map_new();
+    struct buf delta = {0};
+    struct buf expected = {0};
+    cluster_map_copy(merged, map);
+    map_append(&delta, later, map->version);
+    const int err = map_merge(merged, buf_bytes(&delta));
+    buf_clear(&delta);
+    map_append(&delta, merged, 0);
+    map_append(&expected, later, 0);
+    const bool is_same = err == Q_OK && bytes_equal(buf_bytes(&delta), buf_bytes(&expected));
+    buf_deinit(&delta);
+    buf_deinit(&expected);
+    heap_free(merged);
+    return is_same;
+}
+
+struct cluster_map *rescue_last_map(const struct rescue_survey *surveys, size_t count)
+{
+    const struct cluster_map *seen = newest_seen(surveys, count);
+    const struct cluster_map *logged = newest_logged(surveys, count);
+    const bool is_further = logged != NULL && logged->cluster_id == seen->cluster_id &&
+                            logged->version > seen->version && leads_to(seen, logged);
+    struct cluster_map *map = map_new();
+    cluster_map_copy(map, is_further ? logged : seen);
+    return map;
+}
+
+/* ---- the new one ---- */
+
+static const struct rescue_survey *survey_of(const struct rescue_plan *plan, node_id id)
+{
+    for (size_t i = 0; i < plan->survey_count; i++) {
+        if (plan->surveys[i].self == id) {
+            return &plan->surveys[i];
+        }
+    }
+    return NULL;
+}
+
+static void add_member(const struct rescue_plan *plan, struct cluster_members *members, node_id id)
+{
+    if (survey_of(plan, id) != NULL && !cluster_members_have_process(plan->old_map, members, id) &&
+        members->count < CLUSTER_REPLICAS_MAX) {
+        members->nodes[members->count++] = id;
+    }
+}
+
+/* Those that vote by the log of the source and are there, in the old order: the first one is
+ * preferred as leader. */
+static struct cluster_members voters_left(const struct rescue_plan *plan,
+                                          const struct rescue_group *group,
+                                          const struct cluster_shard *shard)
+{
+    const struct rescue_row *row = rescue_survey_row(survey_of(plan, group->source), group->group);
+    const struct raft_configuration *all = &row->members;
+    struct cluster_members members = {0};
+    for (size_t i = 0; i < shard->replicas.count; i++) {
+        if (raft_configuration_has_voter(all, shard->replicas.nodes[i])) {
+            add_member(plan, &members, shard->replicas.nodes[i]);
+        }
+    }
+    for (size_t i = 0; i < all->voter_count; i++) {
+        add_member(plan, &members, all->voters[i]);
+    }
+    for (size_t i = 0; i < all->old_voter_count; i++) {
+        add_member(plan, &members, all->old_voters[i]);
+    }
+    return members;
+}
+
+/* The source, and all that can follow it with what they have. */
+static struct cluster_members followers(const struct rescue_plan *plan,
+                                        const struct rescue_group *group)
+{
+    const struct rescue_row *best = rescue_survey_row(survey_of(plan, group->source), group->group);
+    struct cluster_members members = {0};
+    add_member(plan, &members, group->source);
+    for (size_t i = 0; i < plan->survey_count; i++) {
+        const struct rescue_row *row = rescue_survey_row(&plan->surveys[i], group->group);
+        if (row != NULL && rescue_compare_logs(row, best) <= 0) {
+            add_member(plan, &members, plan->surveys[i].self);
+        }
+    }
+    return members;
+}
+
+static bool all_are_left(const struct rescue_plan *plan, const struct cluster_members *members)
+{
+    for (size_t i = 0; i < members->count; i++) {
+        if (survey_of(plan, members->nodes[i]) == NULL) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Of two copies in one process, as a move between its cells leaves them, one is a replica; the
+ * other passes on what only it has, and goes. */
+static void place_copies(const struct rescue_plan *plan,
+                         const struct cluster_members *copies,
+                         struct cluster_shard *shard)
+{
+    shard->replicas = (struct cluster_members){0};
+    for (size_t i = 0; i < copies->count; i++) {
+        const bool is_second =
+            cluster_members_have_process(plan->old_map, &shard->replicas, copies->nodes[i]);
+        struct cluster_members *set = is_second ? &shard->abandoned : &shard->replicas;
+        set->nodes[set->count++] = copies->nodes[i];
+    }
+    shard->target = shard->replicas;
+}
+
+static void place_shard(const struct rescue_plan *plan,
+                        const struct rescue_group *group,
+                        uint64_t version,
+                        struct cluster_shard *shard)
+{
+    const struct cluster_members source = {.count = 1, .nodes = {group->source}};
+    const bool is_root = group->group == CLUSTER_GROUP_ROOT;
+    if (!is_root && group->fate == RESCUE_WHOLE && all_are_left(plan, &shard->replicas) &&
+        all_are_left(plan, &shard->target) && all_are_left(plan, &shard->abandoned)) {
+        return; /* Nothing has happened to it. */
+    }
+    shard->abandoned = (struct cluster_members){0};
+    if (group->is_leaderless && group->fate != RESCUE_EMPTY) {
+        place_copies(plan, &group->leaderless, shard);
+    } else if (is_root || group->fate == RESCUE_EMPTY) {
+        /* No replica of before counts any more: the group begins with this one. */
+        shard->replicas = source;
+        shard->target = source;
+        shard->first = source;
+    } else if (group->fate == RESCUE_FORCED) {
+        shard->replicas = source;
+        shard->target = followers(plan, group);
+    } else {
+        shard->replicas = voters_left(plan, group, shard);
+        shard->target = shard->replicas;
+    }
+    shard->epoch++;
+    shard->changed = version;
+}
+
+static void keep_survivors(const struct rescue_plan *plan, struct cluster_map *map)
+{
+    for (size_t i = map->node_count; i > 0; i--) {
+        struct cluster_node *node = &map->nodes[i - 1];
+        if (survey_of(plan, node->id) == NULL) {
+            map_edit_let_go(map, CLUSTER_GONE_NODE, node->id);
+            continue;
+        }
+        /* Whoever was to leave is needed now; it can be told to leave again. */
+        if (node->state != CLUSTER_NODE_JOINING) {
+            node->state = CLUSTER_NODE_NORMAL;
+        }
+        node->is_given_up = false;
+        node->replaces = NODE_NONE;
+        node->changed = map->version;
+    }
+}
+
+/* Those of leaderless keyspaces: what their successors have fetched may be from lost nodes only. */
+static void call_reshards_off(struct cluster_map *map)
+{
+    for (size_t i = map->keyspace_count; i > 0; i--) {
+        const struct cluster_keyspace successor = map->keyspaces[i - 1];
+        if (successor.succeeds == KEYSPACE_NONE) {
+            continue;
+        }
+        struct cluster_keyspace *keyspace = map_edit_keyspace(map, successor.succeeds);
+        keyspace->next_count = 0;
+        keyspace->reshard = 0;
+        keyspace->changed = map->version;
+        map_edit_let_go(map, CLUSTER_GONE_KEYSPACE, successor.id);
+    }
+}
+
+struct cluster_map *rescue_new_map(const struct rescue_plan *plan, uint64_t cluster_id)
+{
+    struct cluster_map *map = map_new();
+    cluster_map_copy(map, plan->old_map);
+    map->cluster_id = cluster_id;
+    map->version++;
+    for (size_t i = 0; i < plan->group_count; i++) {
+        const struct rescue_group *group = &plan->groups[i];
+        struct cluster_shard *shard =
+            group->group == CLUSTER_GROUP_ROOT ? &map->root : map_edit_shard(map, group->group);
+        Q_CHECK(shard != NULL);
+        place_shard(plan, group, map->version, shard);
+    }
+    keep_survivors(plan, map);
+    call_reshards_off(map);
+    if (!cluster_map_is_valid(map)) {
+        heap_free(map);
+        return NULL;
+    }
+    return map;
+}

@@ -1,0 +1,229 @@
+/* Who can go on, and from what: decided from surveys alone. */
+#include "base/check.h"
+#include "base/err.h"
+#include "base/hash.h"
+#include "base/mark.h"
+#include "base/os/heap.h"
+#include "db/map_buf.h"
+#include "node/control/disaster/recover.h"
+#include "node/offline/recover/leaderless.h"
+#include "node/offline/recover/map.h"
+
+#include <stdio.h>
+
+int rescue_compare_logs(const struct rescue_row *a, const struct rescue_row *b)
+{
+    if (a->last_term != b->last_term) {
+        return a->last_term < b->last_term ? -1 : 1;
+    }
+    return a->last_index == b->last_index ? 0 : a->last_index < b->last_index ? -1 : 1;
+}
+
+/* ---- groups ---- */
+
+/* Would the survivors make it their leader? As Raft decides: each voter gives its vote to whoever's
+ * log is not behind its own, and a quorum is one of the candidate's configuration. */
+static bool can_lead(const struct rescue_plan *plan, const struct rescue_row *candidate)
+{
+    struct raft_tally votes[REPLICAS_MAX];
+    size_t count = 0;
+    for (size_t i = 0; i < plan->survey_count; i++) {
+        const struct rescue_row *row = rescue_survey_row(&plan->surveys[i], candidate->group);
+        const node_id id = plan->surveys[i].self;
+        if (row != NULL && !row->is_behind &&
+            raft_configuration_has_voter(&candidate->members, id) &&
+            rescue_compare_logs(row, candidate) <= 0) {
+            Q_CHECK(count < REPLICAS_MAX);
+            votes[count++] = (struct raft_tally){.id = id, .value = 1};
+        }
+    }
+    return !candidate->is_fenced && !candidate->is_behind &&
+           raft_configuration_agreed(&candidate->members, votes, count) > 0;
+}
+
+/* A state that is known to be wrong is no source as long as there is another. */
+static bool is_better(const struct rescue_row *row, const struct rescue_row *than)
+{
+    if (row->is_fenced != than->is_fenced) {
+        return !row->is_fenced;
+    }
+    const int order = rescue_compare_logs(row, than);
+    return order > 0;
+}
+
+static void judge_group(const struct rescue_plan *plan, struct rescue_group *group)
+{
+    const struct rescue_row *best = NULL;
+    bool best_leads = false;
+    group->fate = RESCUE_EMPTY;
+    for (size_t i = 0; i < plan->survey_count; i++) {
+        const struct rescue_row *row = rescue_survey_row(&plan->surveys[i], group->group);
+        if (row == NULL) {
+            continue;
+        }
+        group->term = row->term > group->term ? row->term : group->term;
+        if (row->committed_index > group->certain_index) {
+            group->certain_index = row->committed_index;
+            group->certain_ms = row->committed_ms;
+        }
+        const bool leads = can_lead(plan, row);
+        if (best == NULL || (leads && !best_leads) ||
+            (leads == best_leads && is_better(row, best))) {
+            best = row;
+            best_leads = leads;
+            group->source = plan->surveys[i].self;
+        }
+    }
+    group->term++;
+    if (best != NULL) {
+        group->fate = best_leads ? RESCUE_WHOLE : RESCUE_FORCED;
+    } else {
+        /* Dealt out: all of them at one node would be much to move later. */
+        group->source = plan->surveys[group->group % plan->survey_count].self;
+        if (group->group == CLUSTER_GROUP_ROOT) {
+            group->fate = RESCUE_FORCED; /* Every node knows a map. */
+        }
+    }
+    if (best_leads) {
+        group->certain_index = best->last_index;
+        group->certain_ms = best->last_ms;
+    }
+    Q_MARK_IF(RESCUE_WHOLE, group->fate == RESCUE_WHOLE);
+    Q_MARK_IF(RESCUE_FORCED, group->fate == RESCUE_FORCED);
+    Q_MARK_IF(RESCUE_EMPTY, group->fate == RESCUE_EMPTY);
+}
+
+static void judge_groups(struct rescue_plan *plan)
+{
+    const struct cluster_map *map = plan->old_map;
+    plan->groups = heap_alloc((map->shard_count + 1) * sizeof *plan->groups);
+    plan->groups[plan->group_count++].group = CLUSTER_GROUP_ROOT;
+    for (size_t i = 0; i < map->shard_count; i++) {
+        plan->groups[plan->group_count++].group = map->shards[i].group;
+    }
+    for (size_t i = 0; i < plan->group_count; i++) {
+        struct rescue_group *group = &plan->groups[i];
+        const struct cluster_shard *shard = cluster_map_shard(map, group->group);
+        group->is_leaderless = shard != NULL && cluster_shard_is_leaderless(map, shard);
+        if (group->is_leaderless) {
+            rescue_judge_copies(plan, shard, group);
+        } else {
+            judge_group(plan, group);
+        }
+    }
+}
+
+/* ---- surveys ---- */
+
+static void sort(struct rescue_survey *surveys, size_t count)
+{
+    for (size_t i = 1; i < count; i++) {
+        const struct rescue_survey survey = surveys[i];
+        size_t place = i;
+        while (place > 0 && surveys[place - 1].self > survey.self) {
+            surveys[place] = surveys[place - 1];
+            place--;
+        }
+        surveys[place] = survey;
+    }
+}
+
+static int expect_one_cluster(const struct rescue_plan *plan, char *error, size_t error_size)
+{
+    for (size_t i = 0; i < plan->survey_count; i++) {
+        const struct rescue_survey *survey = &plan->surveys[i];
+        const struct cluster_node *node = cluster_map_node(plan->old_map, survey->self);
+        if (survey->cluster_id != plan->former_id) {
+            (void)snprintf(error, error_size,
+                           "the directories are of two clusters, %016llx and %016llx: recover one "
+                           "at a time",
+                           (unsigned long long)plan->former_id,
+                           (unsigned long long)survey->cluster_id);
+            return Q_EINVAL;
+        }
+        if (i > 0 && plan->surveys[i - 1].self == survey->self) {
+            (void)snprintf(error, error_size,
+                           "two directories are node %u: give only the one that it ran on last",
+                           survey->self);
+            return Q_EINVAL;
+        }
+        if (node == NULL || node->nonce != survey->nonce ||
+            (survey->is_removed && plan->survey_count > 1)) {
+            (void)snprintf(error, error_size,
+                           "the directory of node %u is that of a node that has left the cluster: "
+                           "leave it out",
+                           survey->self);
+            return Q_EINVAL;
+        }
+    }
+    return Q_OK;
+}
+
+/* The same surveys give the same cluster, and others another one. */
+static uint64_t new_cluster_id(const struct rescue_plan *plan)
+{
+    struct buf bytes = {0};
+    for (size_t i = 0; i < plan->survey_count; i++) {
+        rescue_survey_write(&plan->surveys[i], &bytes);
+    }
+    uint64_t id = hash_bytes_seeded(buf_bytes(&bytes), plan->former_id);
+    while (id == 0 || id == plan->former_id) {
+        id++;
+    }
+    buf_deinit(&bytes);
+    return id;
+}
+
+static uint64_t hash_of(const struct rescue_plan *plan)
+{
+    struct buf bytes = {0};
+    map_append(&bytes, plan->map, 0);
+    for (size_t i = 0; i < plan->group_count; i++) {
+        const struct rescue_group *group = &plan->groups[i];
+        buf_append_uint(&bytes, group->group, 4);
+        buf_append_uint(&bytes, (uint64_t)group->fate, 1);
+        buf_append_uint(&bytes, group->source, 4);
+        buf_append_uint(&bytes, group->term, 8);
+    }
+    const uint64_t hash = hash_bytes(buf_bytes(&bytes));
+    buf_deinit(&bytes);
+    return hash;
+}
+
+int rescue_plan_make(struct rescue_survey *surveys,
+                     size_t count,
+                     struct rescue_plan *out_plan,
+                     char *error,
+                     size_t error_size)
+{
+    Q_CHECK(count > 0 && count <= CLUSTER_NODES_MAX);
+    sort(surveys, count);
+    struct rescue_plan plan = {.surveys = surveys,
+                               .survey_count = count,
+                               .former_id = surveys[0].cluster_id,
+                               .old_map = rescue_last_map(surveys, count)};
+    int err = expect_one_cluster(&plan, error, error_size);
+    if (err == Q_OK) {
+        judge_groups(&plan);
+        plan.map = rescue_new_map(&plan, new_cluster_id(&plan));
+        if (plan.map == NULL) {
+            (void)snprintf(error, error_size, "no cluster map can be made of what is left");
+            err = Q_EINVAL;
+        }
+    }
+    if (err != Q_OK) {
+        rescue_plan_deinit(&plan);
+        return err;
+    }
+    plan.hash = hash_of(&plan);
+    *out_plan = plan;
+    return Q_OK;
+}
+
+void rescue_plan_deinit(struct rescue_plan *plan)
+{
+    heap_free(plan->old_map);
+    heap_free(plan->map);
+    heap_free(plan->groups);
+    *plan = (struct rescue_plan){0};
+}

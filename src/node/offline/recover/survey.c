@@ -1,0 +1,328 @@
+/* What a directory holds, and its bytes for a report: docs/formats/recover.md. */
+#include "base/check.h"
+#include "base/err.h"
+#include "base/os/heap.h"
+#include "core/hlc/hlc.h"
+#include "db/map_buf.h"
+#include "node/context/context.h"
+#include "node/control/disaster/recover.h"
+#include "node/control/map/removal.h"
+#include "node/groups/groups.h"
+#include "node/leaderless/inspect/replica_status.h"
+#include "node/offline/dry_run_files.h"
+#include "node/offline/offline_node.h"
+#include "node/raft/replica.h"
+
+#include <stdio.h>
+
+#define SURVEY_FORMAT         3
+#define SURVEY_FORMAT_REMOVED 4
+/* format u8, node u32, nonce, cluster id */
+#define HEAD_SIZE 21
+/* group u32, six u64, fenced u8, members */
+#define ROW_SIZE_MAX (53 + RAFT_CONFIGURATION_SIZE_MAX)
+/* group u32, whole u8, last index u64, its time u64 */
+#define COPY_SIZE 29
+
+static struct cluster_map *copy_map(const struct cluster_map *map)
+{
+    struct cluster_map *copy = map_new();
+    cluster_map_copy(copy, map);
+    return copy;
+}
+
+/* ---- looking ---- */
+
+/* When the entry was written; of the last one in the state if the log does not hold it. */
+static uint64_t time_of(const struct replica *replica, raft_index index)
+{
+    const struct raft_log *log = &replica->raft.log;
+    const bool is_held = index > log->start_index && index <= log->last_index;
+    return hlc_to_ms(is_held ? raft_log_at(log, index)->hlc : replica->machine.meta.shard_time);
+}
+
+/* What was applied is committed, and mostly the log says of more that it is. */
+static raft_index committed_of(const struct replica *replica)
+{
+    const raft_index applied = replica->machine.meta.applied_index;
+    const raft_index last = replica->raft.log.last_index;
+    const raft_index noted = replica->noted_commit < last ? replica->noted_commit : last;
+    return noted > applied ? noted : applied;
+}
+
+static struct rescue_row look_at_replica(const struct replica *replica)
+{
+    const struct raft *raft = &replica->raft;
+    const raft_index committed = committed_of(replica);
+    const raft_term last_term = raft_log_last_term(&raft->log);
+    return (struct rescue_row){.group = replica->group,
+                               .term = raft->hard.term,
+                               .last_term = last_term,
+                               .last_index = raft->log.last_index,
+                               .last_ms = time_of(replica, raft->log.last_index),
+                               .committed_index = committed,
+                               .committed_ms = time_of(replica, committed),
+                               .is_fenced = replica->fence.is_up,
+                               .is_behind =
+                                   !raft_keeps_promise(raft, last_term, raft->log.last_index),
+                               .members = raft->configuration};
+}
+
+static struct rescue_leaderless look_at_leaderless(const struct leaderless_status *status)
+{
+    struct rescue_leaderless copy = {
+        .group = status->group,
+        .is_whole = status->is_whole,
+        .filled = status->filled,
+        .last_index = status->last_entry,
+    };
+    for (size_t i = 0; i < status->applied.count; i++) {
+        const uint64_t ms = hlc_to_ms(status->applied.entries[i].hlc);
+        copy.last_ms = ms > copy.last_ms ? ms : copy.last_ms;
+    }
+    return copy;
+}
+
+static void look_at_copies(const struct leaderless_shards *leaderless, struct rescue_survey *out)
+{
+    out->leaderless = heap_alloc((node_leaderless_count(leaderless) + 1) * sizeof *out->leaderless);
+    for (size_t i = 0; i < node_leaderless_count(leaderless); i++) {
+        struct leaderless_status status;
+        node_leaderless_status(leaderless, i, &status);
+        const struct rescue_leaderless copy = look_at_leaderless(&status);
+        size_t at = out->leaderless_count++;
+        for (; at > 0 && out->leaderless[at - 1].group > copy.group; at--) {
+            out->leaderless[at] = out->leaderless[at - 1];
+        }
+        out->leaderless[at] = copy;
+    }
+}
+
+/* The map after all entries of group 0's log. They are applied here and nowhere else: nothing of it
+ * is written into the engine. */
+static struct cluster_map *replay_root(struct groups *groups)
+{
+    struct replica *root = groups_replica(groups, CLUSTER_GROUP_ROOT);
+    if (root == NULL || root->fence.is_up) {
+        return NULL;
+    }
+    const struct raft_log *log = &root->raft.log;
+    struct buf reply = {0};
+    int err = Q_OK;
+    for (raft_index i = root->machine.meta.applied_index + 1; i <= log->last_index && err == Q_OK;
+         i++) {
+        buf_clear(&reply);
+        err = machine_apply(&root->machine, i, raft_log_at(log, i), &reply);
+    }
+    buf_deinit(&reply);
+    const bool is_there = err == Q_OK && root->machine.map->version > 0;
+    return is_there ? copy_map(root->machine.map) : NULL;
+}
+
+static void look(struct node *node, struct rescue_survey *out)
+{
+    *out = (struct rescue_survey){.self = node->ctx->self,
+                                  .nonce = node->ctx->identity.nonce,
+                                  .cluster_id = node->ctx->identity.cluster_id,
+                                  .map = copy_map(node->ctx->view.map)};
+    out->rows = heap_alloc((groups_replica_count(node->groups) + 1) * sizeof *out->rows);
+    for (size_t i = 0; i < groups_replica_count(node->groups); i++) {
+        out->rows[out->row_count++] = look_at_replica(groups_replica_at(node->groups, i));
+    }
+    look_at_copies(node->leaderless, out);
+    struct removal removal;
+    out->is_removed = removal_is_pending(node->ctx->files, &removal);
+    /* The log of a removed node may lead to a map that has dropped its replicas. */
+    out->root_map = out->is_removed ? NULL : replay_root(node->groups);
+}
+
+int rescue_survey_take(const struct rescue_disk *disk,
+                       struct rescue_survey *out_survey,
+                       char *error,
+                       size_t error_size)
+{
+    struct identity identity;
+    int err = identity_load(disk->files, &identity);
+    if (err == Q_ENOTFOUND || (err == Q_OK && identity.cluster_id == 0)) {
+        (void)snprintf(error, error_size, "it belongs to no cluster, and holds nothing to recover");
+        return Q_ENOTFOUND;
+    }
+    if (err != Q_OK) {
+        (void)snprintf(error, error_size, "its identity file cannot be read: %s", err_text(err));
+        return err;
+    }
+    struct frozen_files frozen;
+    frozen_files_init(&frozen, disk->files);
+    struct jar jar;
+    struct rescue_disk looked_at = *disk;
+    looked_at.files = &frozen.files;
+    err = jar_open(&jar, &looked_at, &identity, error, error_size);
+    if (err == Q_OK) {
+        look(jar.node, out_survey);
+        jar_close(&jar);
+    }
+    return err;
+}
+
+void rescue_survey_deinit(struct rescue_survey *survey)
+{
+    heap_free(survey->map);
+    heap_free(survey->root_map);
+    heap_free(survey->rows);
+    heap_free(survey->leaderless);
+    *survey = (struct rescue_survey){0};
+}
+
+const struct rescue_row *rescue_survey_row(const struct rescue_survey *survey, group_id group)
+{
+    for (size_t i = 0; i < survey->row_count; i++) {
+        if (survey->rows[i].group == group) {
+            return &survey->rows[i];
+        }
+    }
+    return NULL;
+}
+
+/* ---- bytes ---- */
+
+static void write_row(const struct rescue_row *row, struct buf *out)
+{
+    struct writer w = writer_of(buf_reserve(out, ROW_SIZE_MAX), ROW_SIZE_MAX);
+    write_u32(&w, row->group);
+    write_u64(&w, row->term);
+    write_u64(&w, row->last_term);
+    write_u64(&w, row->last_index);
+    write_u64(&w, row->last_ms);
+    write_u64(&w, row->committed_index);
+    write_u64(&w, row->committed_ms);
+    write_u8(&w, (uint8_t)(row->is_fenced | row->is_behind << 1));
+    raft_configuration_encode(&row->members, &w);
+    Q_CHECK(!w.failed);
+    buf_added(out, writer_size(&w));
+}
+
+static bool read_row(struct reader *r, struct rescue_row *out)
+{
+    out->group = read_u32(r);
+    out->term = read_u64(r);
+    out->last_term = read_u64(r);
+    out->last_index = read_u64(r);
+    out->last_ms = read_u64(r);
+    out->committed_index = read_u64(r);
+    out->committed_ms = read_u64(r);
+    const uint8_t flags = read_u8(r);
+    out->is_fenced = (flags & 1) != 0;
+    out->is_behind = (flags & 2) != 0;
+    return raft_configuration_decode(r, &out->members) == Q_OK && !r->failed && flags <= 3 &&
+           out->last_term <= out->term && out->committed_index <= out->last_index;
+}
+
+static void write_map(const struct cluster_map *map, struct buf *out)
+{
+    struct buf bytes = {0};
+    if (map != NULL) {
+        map_append(&bytes, map, 0);
+    }
+    buf_append_uint(out, buf_size(&bytes), 4);
+    buf_append(out, buf_bytes(&bytes));
+    buf_deinit(&bytes);
+}
+
+/* NULL when it is empty, and r->failed when it is no map. */
+static struct cluster_map *read_map(struct reader *r)
+{
+    const struct bytes in = read_sized(r);
+    if (in.size == 0) {
+        return NULL;
+    }
+    struct cluster_map *map = map_new();
+    if (map_merge(map, in) != Q_OK) {
+        r->failed = true;
+    }
+    return map;
+}
+
+void rescue_survey_write(const struct rescue_survey *survey, struct buf *out)
+{
+    struct writer w = writer_of(buf_reserve(out, HEAD_SIZE), HEAD_SIZE);
+    write_u8(&w, survey->is_removed ? SURVEY_FORMAT_REMOVED : SURVEY_FORMAT);
+    write_u32(&w, survey->self);
+    write_u64(&w, survey->nonce);
+    write_u64(&w, survey->cluster_id);
+    Q_CHECK(!w.failed);
+    buf_added(out, writer_size(&w));
+    write_map(survey->map, out);
+    write_map(survey->root_map, out);
+    buf_append_uint(out, survey->row_count, 4);
+    for (size_t i = 0; i < survey->row_count; i++) {
+        write_row(&survey->rows[i], out);
+    }
+    buf_append_uint(out, survey->leaderless_count, 4);
+    for (size_t i = 0; i < survey->leaderless_count; i++) {
+        const struct rescue_leaderless *copy = &survey->leaderless[i];
+        buf_append_uint(out, copy->group, 4);
+        buf_append_uint(out, copy->is_whole, 1);
+        buf_append_uint(out, copy->filled, 8);
+        buf_append_uint(out, copy->last_index, 8);
+        buf_append_uint(out, copy->last_ms, 8);
+    }
+}
+
+static bool read_rows(struct reader *r, struct rescue_survey *survey)
+{
+    const uint32_t count = read_u32(r);
+    if (r->failed || count > CLUSTER_SHARDS_MAX + 1) {
+        return false;
+    }
+    survey->rows = heap_alloc(((size_t)count + 1) * sizeof *survey->rows);
+    for (uint32_t i = 0; i < count; i++) {
+        struct rescue_row *row = &survey->rows[survey->row_count++];
+        if (!read_row(r, row) || (i > 0 && row[-1].group >= row->group)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool read_copies(struct reader *r, struct rescue_survey *survey)
+{
+    const uint32_t count = read_u32(r);
+    if (r->failed || count > reader_left(r) / COPY_SIZE) {
+        return false;
+    }
+    survey->leaderless = heap_alloc(((size_t)count + 1) * sizeof *survey->leaderless);
+    for (uint32_t i = 0; i < count; i++) {
+        struct rescue_leaderless *copy = &survey->leaderless[survey->leaderless_count++];
+        copy->group = read_u32(r);
+        const uint8_t is_whole = read_u8(r);
+        copy->is_whole = is_whole == 1;
+        copy->filled = read_u64(r);
+        copy->last_index = read_u64(r);
+        copy->last_ms = read_u64(r);
+        if (is_whole > 1 || (i > 0 && copy[-1].group >= copy->group)) {
+            return false;
+        }
+    }
+    return reader_is_done(r);
+}
+
+int rescue_survey_read(struct bytes in, struct rescue_survey *out_survey)
+{
+    struct reader r = reader_of(in);
+    const uint8_t format = read_u8(&r);
+    struct rescue_survey survey = {.self = read_u32(&r),
+                                   .is_removed = format == SURVEY_FORMAT_REMOVED};
+    survey.nonce = read_u64(&r);
+    survey.cluster_id = read_u64(&r);
+    survey.map = read_map(&r);
+    survey.root_map = read_map(&r);
+    const bool is_known = (format == SURVEY_FORMAT || survey.is_removed) && !r.failed &&
+                          survey.map != NULL && survey.map->cluster_id == survey.cluster_id &&
+                          survey.self != NODE_NONE;
+    if (!is_known || !read_rows(&r, &survey) || !read_copies(&r, &survey)) {
+        rescue_survey_deinit(&survey);
+        return Q_ECORRUPT;
+    }
+    *out_survey = survey;
+    return Q_OK;
+}

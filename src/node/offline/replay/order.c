@@ -1,0 +1,249 @@
+/* The dependencies between the logs of different shards.
+ *
+ *   entry                     waits for
+ *   DECIDE                    the grant of the locks in each other shard
+ *   COMMIT                    the DECIDE
+ *   FORGET                    each COMMIT
+ *   the last STAGE or TAKE    the freeze of its slots, and the release of their locks
+ *   HAND_OVER                 the last STAGE or TAKE of the slots that it passes
+ *
+ * Each of these held in the cluster before the entry was proposed, so there is no cycle. They are
+ * tested on the state of the other shard, which also covers what the base holds.
+ */
+#include "base/err.h"
+#include "core/cluster/slot.h"
+#include "db/cross_shard/lock_table.h"
+#include "node/offline/replay/private.h"
+
+struct replay_shard *replay_find(const struct replay *replay, group_id group)
+{
+    struct hash_entry *entry = hash_table_chain(&replay->by_group, group);
+    while (entry != NULL && entry->hash != group) {
+        entry = entry->next;
+    }
+    return (struct replay_shard *)(void *)entry;
+}
+
+/* ---- transactions ---- */
+
+/* The attempt's row if it holds the grant with that stamp. A pause is left out: it writes nothing,
+ * and may include a shard whose last entries a reshard has removed. */
+static const struct lock_owner *holder_of(const struct replay_shard *shard,
+                                          struct attempt_id id,
+                                          hlc_time stamp)
+{
+    const struct lock_owner *owner = shard != NULL ? lock_owner_find(&shard->machine, id) : NULL;
+    const bool holds = owner != NULL && owner->state == LOCK_HELD && owner->stamp == stamp;
+    return holds && owner->head.scope != LOCK_WRITES ? owner : NULL;
+}
+
+/* NULL if the DECIDE or COMMIT will write nothing. */
+static const struct lock_owner *writer_of_outcome(const struct replay_shard *shard,
+                                                  const struct request *outcome)
+{
+    struct reader r = reader_of(outcome->args[0]);
+    const struct attempt_id id = attempt_id_read(&r);
+    return holder_of(shard, id, read_u64(&r));
+}
+
+/* Staged pages precede the last grant, because their coordinator renews its locks after them. */
+static bool may_decide(const struct replay *replay,
+                       const struct replay_shard *home,
+                       const struct request *decide)
+{
+    if (writer_of_outcome(home, decide) == NULL) {
+        return true;
+    }
+    struct delivery_iterator iterator = delivery_iterator_of(decide->args[2]);
+    for (struct delivery delivery; delivery_next(&iterator, &delivery);) {
+        const struct replay_shard *other = replay_find(replay, delivery.group);
+        if (other == NULL || other->machine.meta.shard_time < delivery.stamp) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool may_commit(const struct replay *replay,
+                       const struct replay_shard *shard,
+                       const struct request *commit)
+{
+    const struct lock_owner *owner = writer_of_outcome(shard, commit);
+    if (owner == NULL) {
+        return true;
+    }
+    const struct replay_shard *home = replay_find(replay, owner->head.home);
+    const struct lock_owner *decision =
+        home != NULL ? lock_owner_find(&home->machine, owner->head.id) : NULL;
+    return decision != NULL && decision->state == LOCK_COMMITTED;
+}
+
+static bool is_delivered(const struct replay *replay, const struct lock_owner *decision)
+{
+    struct delivery_iterator iterator = delivery_iterator_of(buf_bytes(&decision->deliveries));
+    for (struct delivery delivery; delivery_next(&iterator, &delivery);) {
+        const struct replay_shard *other = replay_find(replay, delivery.group);
+        if (holder_of(other, decision->head.id, delivery.stamp) != NULL) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool may_forget(const struct replay *replay,
+                       const struct replay_shard *home,
+                       const struct request *forget)
+{
+    for (struct reader r = reader_of(forget->args[0]); !r.failed && reader_left(&r) > 0;) {
+        const struct lock_owner *decision = lock_owner_find(&home->machine, attempt_id_read(&r));
+        if (decision != NULL && !is_delivered(replay, decision)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* ---- reshards ---- */
+
+/* The shard that had this index in a reshard. NULL = it was removed before the base. */
+static const struct replay_shard *find_in_reshard(const struct replay *replay,
+                                                  keyspace_id keyspace,
+                                                  uint64_t job,
+                                                  uint16_t index)
+{
+    const struct replay_shard *found = NULL;
+    for (size_t i = 0; i < replay->shard_count; i++) {
+        const struct replay_shard *shard = replay->shards[i];
+        if (shard->keyspace == keyspace && shard->index == index && shard->since_version <= job &&
+            (found == NULL || shard->since_version > found->since_version)) {
+            found = shard;
+        }
+    }
+    return found;
+}
+
+uint16_t replay_slots_received(const struct replay *replay,
+                               const struct replay_shard *source,
+                               uint16_t target)
+{
+    const uint64_t job = handover_job(&source->machine.handover);
+    const struct replay_shard *shard = find_in_reshard(replay, source->keyspace, job, target);
+    if (shard == NULL || handover_job(&shard->machine.handover) > job) {
+        /* The reshard is over. If it was cancelled, the source keeps its plan but froze nothing. */
+        return source->machine.handover.frozen;
+    }
+    const struct handover *handover = &shard->machine.handover;
+    const bool may_have =
+        handover_job(handover) == job && source->index < handover->tables->before.shard_count;
+    return may_have ? handover->received[source->index] : 0;
+}
+
+/* Whether the keys that leave `source` from slots below `end` are in their new shards. */
+static bool slots_have_arrived(const struct replay *replay,
+                               const struct replay_shard *source,
+                               uint16_t end)
+{
+    const struct handover *handover = &source->machine.handover;
+    if (end == 0 || handover->tables == NULL ||
+        handover->index >= handover->tables->before.shard_count) {
+        return true;
+    }
+    bool takes[CLUSTER_SHARDS_MAX];
+    bool lacks[CLUSTER_SHARDS_MAX];
+    handover_takers(handover, 0, end, takes);
+    for (size_t i = 0; i < handover->tables->after.shard_count; i++) {
+        const uint16_t received =
+            takes[i] ? replay_slots_received(replay, source, (uint16_t)i) : end;
+        if (received < end) {
+            handover_takers(handover, received, end, lacks);
+        }
+        if (received < end && lacks[i]) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool replay_moves_agree(const struct replay *replay, const struct replay_shard *shard)
+{
+    const struct handover *handover = &shard->machine.handover;
+    const struct handover_tables *tables = handover->tables;
+    for (size_t i = 0; tables != NULL && i < tables->before.shard_count; i++) {
+        const struct replay_shard *source =
+            handover->received[i] > 0
+                ? find_in_reshard(replay, shard->keyspace, tables->job, (uint16_t)i)
+                : NULL;
+        if (source == NULL || handover_job(&source->machine.handover) >= tables->job) {
+            continue;
+        }
+        bool takes[CLUSTER_SHARDS_MAX] = {false};
+        placement_takers(&tables->before, &tables->after, source->index, 0, handover->received[i],
+                         takes);
+        if (takes[shard->index]) {
+            return false;
+        }
+    }
+    return slots_have_arrived(replay, shard, handover->passed);
+}
+
+static bool may_take(const struct replay *replay,
+                     const struct replay_shard *target,
+                     const struct request *part,
+                     uint64_t job)
+{
+    const struct handover *own = &target->machine.handover;
+    struct handover_head head;
+    if (!handover_head_read(part->args[1], &head) || !head.is_last || job < handover_job(own)) {
+        return true;
+    }
+    if (own->tables != NULL && job == handover_job(own) &&
+        (head.giver >= own->tables->before.shard_count || head.end <= own->received[head.giver])) {
+        return true; /* A repeat. */
+    }
+    const struct replay_shard *source = find_in_reshard(replay, target->keyspace, job, head.giver);
+    if (source == NULL || handover_job(&source->machine.handover) > job) {
+        return true;
+    }
+    const struct handover *giving = &source->machine.handover;
+    return handover_job(giving) == job && giving->frozen >= head.end &&
+           (giving->passed >= head.end || !locks_hold_frozen_keys(&source->machine));
+}
+
+static bool may_move_slots(const struct replay *replay,
+                           const struct replay_shard *shard,
+                           const struct request *request)
+{
+    struct reader plan = reader_of(request->args[0]);
+    const uint64_t job = read_u64(&plan);
+    if (job > replay->map_version) {
+        return false; /* Its new shards are not known yet. */
+    }
+    if (request->op != OP_HAND_OVER) {
+        return may_take(replay, shard, request, job);
+    }
+    const struct handover *handover = &shard->machine.handover;
+    const uint16_t passed = (uint16_t)request->b;
+    return job != handover_job(handover) || passed <= handover->passed || passed > SLOT_COUNT ||
+           slots_have_arrived(replay, shard, passed);
+}
+
+bool replay_may_apply(const struct replay *replay,
+                      const struct replay_shard *shard,
+                      const struct raft_entry *entry)
+{
+    if (shard != replay->root && shard->keyspace == KEYSPACE_NONE) {
+        return false; /* Group 0 has yet to create it. */
+    }
+    const enum op op = request_peek_op(entry->payload);
+    const bool moves_slots = op == OP_HAND_OVER || op_takes_keys(op);
+    struct request request;
+    if (entry->kind != RAFT_ENTRY_COMMAND ||
+        (!moves_slots && op != OP_DECIDE && op != OP_COMMIT && op != OP_FORGET) ||
+        request_decode(entry->payload, &request, replay->shared.args) != Q_OK) {
+        return true;
+    }
+    return moves_slots       ? may_move_slots(replay, shard, &request)
+           : op == OP_DECIDE ? may_decide(replay, shard, &request)
+           : op == OP_COMMIT ? may_commit(replay, shard, &request)
+                             : may_forget(replay, shard, &request);
+}

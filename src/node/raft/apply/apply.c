@@ -1,0 +1,356 @@
+/* Applies committed entries to a replica's state machine, in batches of bounded time and size. */
+#include "node/raft/apply/apply.h"
+
+#include "base/mark.h"
+#include "base/min_max.h"
+#include "db/machine/memory/entry_undo.h"
+#include "db/machine/memory/long_entry.h"
+#include "db/machine/prefetch.h"
+#include "node/context/context.h"
+#include "node/groups/disk_admission.h"
+#include "node/groups/disk_space.h"
+#include "node/groups/groups.h"
+#include "node/raft/private.h"
+#include "node/raft/stall_keepalive.h"
+
+#define APPLY_LARGE  ((size_t)16 * 1024) /* That takes longer than sending what waits. */
+#define APPLY_MS_MAX 10                  /* Of one batch, and one entry more. */
+#define BUSY_MS      500                 /* An entry that takes longer is announced. */
+
+static bool is_large(const struct replica *replica, raft_index first, raft_index last)
+{
+    size_t size = 0;
+    for (raft_index i = first; i <= last && size < APPLY_LARGE; i++) {
+        size += raft_entry_size(raft_log_at(&replica->raft.log, i));
+    }
+    return size >= APPLY_LARGE;
+}
+
+/* A memory budget lowers what a batch may hold. */
+static uint64_t batch_max(const struct groups *groups, uint64_t usual)
+{
+    return min_nonzero(groups->ctx->shared.memory.limit / METER_BATCH_PART, usual);
+}
+
+/* Makes what was applied up to `last` one batch of the engine and delivers its replies. */
+static bool finish_batch(struct replica *replica, raft_index last, uint64_t began_us)
+{
+    struct groups *groups = replica->groups;
+    const uint64_t size = replica->machine.overlay.bytes;
+    const int err = machine_commit(&replica->machine);
+    if (err != Q_OK) {
+        node_fail_storage(groups->ctx, err, "writing applied entries to db/ failed");
+        return false;
+    }
+    apply_timer_end(&groups->ctx->apply_timer, began_us);
+    raft_applied(&replica->raft, last);
+    disk_space_charge(groups, size);
+    groups->events.batch_committed(groups->events.owner, replica);
+    if (groups->replies.capacity > batch_max(groups, APPLY_REPLIES_MAX)) {
+        buf_deinit(&groups->replies); /* Too much to keep for what hardly ever happens. */
+    }
+    buf_clear(&groups->replies);
+    return true;
+}
+
+static void fail_undecodable(struct replica *replica, raft_index index, struct bytes payload)
+{
+    node_fail(replica->ctx, Q_EPROTO,
+              "committed log entry %llu of shard %u (operation %u, %zu bytes) cannot be decoded by "
+              "this program, which supports cluster versions up to %u; it was not applied: start "
+              "this node with the release that the other nodes run",
+              (unsigned long long)index, replica->group, payload.size > 0 ? payload.data[0] : 0U,
+              payload.size, (unsigned)CLUSTER_VERSION_MAX);
+}
+
+static void prefetch_entries(const struct replica *replica,
+                             raft_index first,
+                             raft_index last,
+                             struct placed_key keys[PREFETCH_REQUESTS_MAX])
+{
+    size_t count = 0;
+    for (; count < PREFETCH_REQUESTS_MAX && first + count <= last; count++) {
+        const struct raft_entry *entry = raft_log_at(&replica->raft.log, first + count);
+        keys[count] = (struct placed_key){.key = request_peek_key(entry->payload)};
+    }
+    machine_prefetch(&replica->machine, keys, count);
+}
+
+static ledger_claim_id claim_for(const struct replica *replica)
+{
+    return ledger_claim_of(CLAIM_ENTRY, replica->group);
+}
+
+/* After an entry, or a read before it, has returned `err`. A suspended entry keeps its claim. */
+static void settle_claim(struct replica *replica, int err)
+{
+    if (err == METER_WAITS) {
+        replica->awaits_memory = true;
+        replica->is_stalled = true;
+    } else if (replica->ctx->ledger->claim_count > 0 && err != Q_EAGAIN) {
+        ledger_release(replica->ctx->ledger, claim_for(replica));
+    }
+}
+
+static bool still_awaits_memory(struct replica *replica)
+{
+    struct memory_ledger *ledger = replica->ctx->ledger;
+    replica->awaits_memory = ledger->claim_count > 0 && !ledger_renew(ledger, claim_for(replica)) &&
+                             replica->awaits_memory &&
+                             ledger_is_waiting(ledger, claim_for(replica));
+    return replica->awaits_memory;
+}
+
+/* Serves the reads that come before the entry. False when the batch has to end first. */
+static bool serve_reads_before(struct replica *replica,
+                               raft_index index,
+                               const struct raft_entry *entry,
+                               uint64_t until_ms)
+{
+    struct groups *groups = replica->groups;
+    while (
+        groups->events.entry_due(groups->events.owner, replica, index, entry, &groups->replies)) {
+        if (buf_size(&groups->replies) > batch_max(groups, APPLY_REPLIES_MAX) ||
+            groups->ctx->env->monotonic_ms(groups->ctx->env->context) > until_ms) {
+            return false;
+        }
+    }
+    replica->is_stalled |= replica->awaits_scan;
+    return groups->ctx->failure == Q_OK && !replica->awaits_memory && !replica->awaits_scan;
+}
+
+static bool may_be_long(const struct replica *replica, const struct raft_entry *entry)
+{
+    return entry->kind == RAFT_ENTRY_COMMAND &&
+           meter_may_spill(request_peek_op(entry->payload),
+                           replica->machine.meta.layout.memory_limit);
+}
+
+static bool engine_is_stalled(void *context)
+{
+    return disk_is_stalled(context);
+}
+
+/* Applies the next slice of an entry that may spill. A node suspends one such entry at a time, and
+ * those of other shards wait for it, unless its replica has stopped applying. */
+static int apply_long(struct replica *replica, raft_index index, const struct raft_entry *entry)
+{
+    struct groups *groups = replica->groups;
+    if (groups->long_entry == NULL) {
+        groups->long_entry = long_entry_new(engine_is_stalled, groups);
+    }
+    const struct machine *suspended = long_entry_machine(groups->long_entry);
+    if (suspended != NULL && suspended != &replica->machine) {
+        const struct replica *other = groups_replica(groups, suspended->group);
+        if (other == NULL || !replica_is_running(other) || !other->is_stalled) {
+            return machine_try_apply(&replica->machine, index, entry, &groups->replies);
+        }
+        /* The suspended entry may be waiting for the memory of this one's grant. */
+        ledger_release(replica->ctx->ledger, claim_for(replica));
+        return Q_EAGAIN;
+    }
+    if (suspended == NULL) {
+        groups->long_entry_began_ms = groups->ctx->now_ms;
+    }
+    return long_entry_apply(groups->long_entry, &replica->machine, entry, &groups->replies);
+}
+
+/* The steps of transactions and reshards are not metered, so an entry first reserves by its size.
+ */
+static int apply_entry(struct replica *replica,
+                       raft_index index,
+                       const struct raft_entry *entry,
+                       bool is_long)
+{
+    struct memory_ledger *ledger = replica->ctx->ledger;
+    if (ledger->capacity == 0 || replica->group == CLUSTER_GROUP_ROOT) {
+        return is_long ? apply_long(replica, index, entry)
+                       : machine_apply(&replica->machine, index, entry, &replica->groups->replies);
+    }
+    const uint64_t bytes = METER_APPLY_COPIES * (uint64_t)entry->payload.size;
+    int err = METER_WAITS;
+    if (is_long) {
+        err = apply_long(replica, index, entry);
+    } else if (bytes <= ledger->room || ledger_reserve(ledger, claim_for(replica), bytes, 0)) {
+        err = machine_try_apply(&replica->machine, index, entry, &replica->groups->replies);
+    }
+    settle_claim(replica, err);
+    return err;
+}
+
+/* Ends applying at an entry that has returned `err`. False when the node has failed. */
+static bool stop_at(struct replica *replica,
+                    raft_index index,
+                    const struct raft_entry *entry,
+                    int err)
+{
+    struct groups *groups = replica->groups;
+    if (err == Q_EAGAIN && may_be_long(replica, entry)) {
+        replica->is_stalled = true;
+        groups->events.entry_suspended(groups->events.owner, replica, index);
+        return true;
+    }
+    if (err == Q_EPROTO) {
+        fail_undecodable(replica, index, entry->payload);
+    } else if (err == Q_ENOMEM) {
+        memory_limits_fail(groups->ctx, &replica->machine);
+    } else {
+        node_fail_storage(groups->ctx, err, "reading db/ to apply an entry failed");
+    }
+    return false;
+}
+
+/* Stops early when its time is up. False when the node has failed. */
+static bool apply_entries(struct replica *replica, raft_index first, raft_index last)
+{
+    struct groups *groups = replica->groups;
+    buf_clear(&groups->replies);
+    const uint64_t until_ms =
+        groups->ctx->env->monotonic_ms(groups->ctx->env->context) + APPLY_MS_MAX;
+    uint64_t began_us = apply_timer_begin(&groups->ctx->apply_timer);
+    const uint64_t writes_max =
+        min_u64(batch_max(groups, APPLY_WRITES_MAX), disk_space_step(groups));
+    recent_messages_follow_state(replica);
+    struct placed_key keys[PREFETCH_REQUESTS_MAX];
+    for (raft_index i = first; i <= last; i++) {
+        if ((i - first) % PREFETCH_REQUESTS_MAX == 0) {
+            prefetch_entries(replica, i, last, keys);
+        }
+        /* A copy: who is answered may ask for more, and then the ring of the log grows. */
+        const struct raft_entry entry = *raft_log_at(&replica->raft.log, i);
+        if (!serve_reads_before(replica, i, &entry, until_ms)) {
+            return groups->ctx->failure == Q_OK && finish_batch(replica, i - 1, began_us);
+        }
+        const bool is_long = may_be_long(replica, &entry);
+        if (is_long && (i > first || buf_size(&groups->replies) > 0)) {
+            if (!finish_batch(replica, i - 1, began_us)) {
+                return false;
+            }
+            began_us = apply_timer_begin(&groups->ctx->apply_timer);
+        }
+        const size_t start = buf_size(&groups->replies);
+        const hlc_time time_before = replica->machine.meta.shard_time;
+        replica->machine.placed = keys[(i - first) % PREFETCH_REQUESTS_MAX];
+        const int err = apply_entry(replica, i, &entry, is_long);
+        replica->machine.placed = (struct placed_key){0};
+        if (err != Q_OK) {
+            return err == METER_WAITS ? finish_batch(replica, i - 1, began_us)
+                                      : stop_at(replica, i, &entry, err);
+        }
+        changes_note(replica, i);
+        const struct bytes replies = buf_bytes(&groups->replies);
+        const struct bytes reply = bytes_of(replies.data + start, replies.size - start);
+        outcomes_note(replica, i, &entry, time_before, reply);
+        recent_messages_note(replica, &entry, reply);
+        groups->events.entry_applied(groups->events.owner, replica, i, entry.term, start);
+        if (is_long) {
+            replica->machine.notifications = groups->change_memory.notifications;
+        }
+        const bool is_full = groups->replies.capacity > batch_max(groups, APPLY_REPLIES_MAX) ||
+                             replica->machine.overlay.bytes > writes_max;
+        const bool is_checksum = checksum_is_entry(&entry);
+        last = i < last && groups->ctx->env->monotonic_ms(groups->ctx->env->context) > until_ms
+                   ? i
+                   : last;
+        const bool ends_batch = is_full || is_checksum || i == last;
+        if (ends_batch && !finish_batch(replica, i, began_us)) {
+            return false;
+        }
+        if (is_checksum) {
+            checksum_applied(replica, i, &entry);
+        } else if (entry.kind == RAFT_ENTRY_COMMAND) {
+            checksum_written(replica, i);
+        }
+        if (ends_batch && i < last) {
+            last = disk_is_stalled(groups) ? i : disk_intake_applicable(replica, i + 1, last);
+            began_us = apply_timer_begin(&groups->ctx->apply_timer);
+        }
+    }
+    return true;
+}
+
+/* With a `claim` of 0 the read cannot wait, and the shard's claim stays as it is. */
+static bool read_before(struct replica *replica,
+                        ledger_claim_id claim,
+                        const struct raft_entry *entry,
+                        const struct request *read,
+                        struct buf *reply)
+{
+    struct machine *machine = &replica->machine;
+    const int err = machine->overlay.operation_count > 0 ? machine_commit(machine) : Q_OK;
+    if (err != Q_OK) {
+        node_fail_storage(replica->ctx, err, "writing applied entries to db/ failed");
+        return false;
+    }
+    machine->meter.claim = claim;
+    const int read_err = machine_read_before(machine, entry, read, reply);
+    machine->meter.claim = 0;
+    if (claim != 0) {
+        settle_claim(replica, read_err);
+    }
+    node_judge_read(replica->ctx, read_err);
+    return read_err != METER_WAITS;
+}
+
+bool replica_read_before(struct replica *replica,
+                         const struct raft_entry *entry,
+                         const struct request *read,
+                         struct buf *reply)
+{
+    return read_before(replica, claim_for(replica), entry, read, reply);
+}
+
+bool replica_capture_before(struct replica *replica,
+                            const struct raft_entry *entry,
+                            const struct request *read,
+                            struct buf *reply)
+{
+    return read_before(replica, 0, entry, read, reply);
+}
+
+/* The requests of a suspended entry keep their time, also while the engine catches up with it. */
+static void announce_long_entry(const struct replica *replica)
+{
+    struct groups *groups = replica->groups;
+    if (replica->machine.meter.long_entry != NULL &&
+        groups->ctx->now_ms >= groups->long_entry_began_ms + BUSY_MS) {
+        busy_announce(groups);
+    }
+}
+
+void replica_apply(struct replica *replica, raft_index first, raft_index last)
+{
+    struct groups *groups = replica->groups;
+    if (snapshot_is_installing(replica) || replica->fence.is_up) {
+        return; /* The snapshot holds these entries' effects; raft_restore moves past them. */
+    }
+    last = disk_intake_applicable(replica, first, last);
+    replica->awaits_scan = false;
+    if (last >= first) {
+        announce_long_entry(replica);
+    }
+    /* A shard that waits for disk space lets its claim lapse: it may need a compaction. */
+    replica->is_stalled = last < first || still_awaits_memory(replica) || disk_is_stalled(groups) ||
+                          (groups->ctx->log_awaits_flush && replica->group != CLUSTER_GROUP_ROOT);
+    if (replica->is_stalled) {
+        return; /* The loop must not wait for the flush: heartbeats would. */
+    }
+    if (is_large(replica, first, last)) {
+        raft_batches_send(groups); /* What waits there must not wait for this. */
+    }
+    machine_borrow(&replica->machine, &groups->ctx->machine_scratch);
+    replica->machine.notifications = groups->change_memory.notifications;
+    const bool is_applied = apply_entries(replica, first, last);
+    replica->machine.notifications = NULL;
+    if (!is_applied) {
+        return;
+    }
+    machine_give_back(&replica->machine, &groups->ctx->machine_scratch);
+    if (replica->raft.applied_index >= replica->fresh_wanted &&
+        replica->fresh_wanted_at_ms > replica->fresh_at_ms) {
+        Q_MARK(REPLICA_FRESH_BY_APPLYING);
+        replica->fresh_at_ms = replica->fresh_wanted_at_ms;
+    }
+    checksum_schedule(replica);
+    groups->events.state_advanced(groups->events.owner, replica);
+}

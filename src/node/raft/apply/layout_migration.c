@@ -1,0 +1,114 @@
+#include "node/raft/apply/layout_migration.h"
+
+#include "base/check.h"
+#include "base/os/log.h"
+#include "db/machine/keys.h"
+#include "node/context/context.h"
+#include "node/context/payload.h"
+#include "node/groups/groups.h"
+#include "node/raft/apply/shard_clock.h"
+#include "node/raft/replica.h"
+
+/* Between two entries, each of which takes about a millisecond to apply. */
+#define PAUSE_MS 4
+
+static bool may_switch(const struct replica *replica)
+{
+    return !machine_has_trees(&replica->machine) && replica->group != CLUSTER_GROUP_ROOT &&
+           node_has_version(replica->ctx, CLUSTER_VERSION_2);
+}
+
+/* A write may show the finalization before this node's map does. message_stamp_bound relies on the
+ * switch by any write that can publish. */
+static bool switches(const struct replica *replica, const struct request *write)
+{
+    return !machine_has_trees(&replica->machine) &&
+           (may_switch(replica) || (write->op == OP_EXEC && write->follows_version_4));
+}
+
+struct payload *maintenance_entry(struct replica *replica,
+                                  const struct request *write,
+                                  struct payload *encoded)
+{
+    const uint32_t flags =
+        recent_messages_entry_flags(replica) | (switches(replica, write) ? REQUEST_USE_TREES : 0);
+    if (flags == 0) {
+        return payload_ref(encoded);
+    }
+    struct request request = *write;
+    request.flags |= flags;
+    struct payload *entry = payload_new(request_encoded_size(&request));
+    struct writer w = writer_of(entry->data, entry->size);
+    request_encode(&request, &w);
+    Q_CHECK(!w.failed);
+    return entry;
+}
+
+/* An empty shard waits for its first write, so that idle groups stay quiet. */
+static bool has_old_keys(struct replica *replica)
+{
+    struct maintenance *maintenance = &replica->maintenance;
+    const raft_index applied = replica->raft.applied_index;
+    if (!may_switch(replica) || applied < replica->raft.log.last_index ||
+        applied == maintenance->empty_index) {
+        return false;
+    }
+    const int err = machine_find_any_key(&replica->machine);
+    node_judge_read(replica->ctx, err);
+    maintenance->empty_index = err == Q_ENOTFOUND ? applied : 0;
+    return maintenance->empty_index == 0;
+}
+
+static bool has_work(struct replica *replica)
+{
+    const struct raft *raft = &replica->raft;
+    const struct maintenance *maintenance = &replica->maintenance;
+    return raft->role == RAFT_LEADER && raft->applied_index >= raft->term_start_index &&
+           raft->transfer_target == NODE_NONE && !snapshot_is_installing(replica) &&
+           !replica->fence.is_up &&
+           (maintenance->term != raft->hard.term || raft->applied_index >= maintenance->index) &&
+           (machine_needs_maintenance(&replica->machine) || has_old_keys(replica));
+}
+
+bool maintenance_is_converting(const struct replica *replica)
+{
+    const struct shard_meta *meta = &replica->machine.meta;
+    return node_has_version(replica->ctx, CLUSTER_VERSION_2) &&
+           (meta->list_count > 0 ||
+            (meta->layout.is_on && meta->layout.counted_to < KEY_PLACE_END));
+}
+
+void maintenance_follow_map(struct groups *groups)
+{
+    for (size_t i = 0; i < groups_replica_count(groups); i++) {
+        struct replica *replica = groups_replica_at(groups, i);
+        if (has_work(replica)) {
+            replica_touch(replica);
+        }
+    }
+}
+
+void maintenance_turn(struct replica *replica)
+{
+    struct maintenance *maintenance = &replica->maintenance;
+    const bool is_converting = maintenance_is_converting(replica);
+    if (maintenance->was_converting && !is_converting) {
+        log_event(LOG_INFO, "conversion_done", "group=%u", replica->group);
+    }
+    maintenance->was_converting = is_converting;
+    if (replica->ctx->now_ms < maintenance->at_ms || !has_work(replica)) {
+        return;
+    }
+    maintenance->at_ms = replica->ctx->now_ms + PAUSE_MS;
+    if (shard_clock_propose(replica, &(struct request){.op = OP_MAINTAIN})) {
+        maintenance->term = replica->raft.hard.term;
+        maintenance->index = replica->raft.log.last_index;
+    }
+}
+
+uint64_t maintenance_deadline(struct replica *replica)
+{
+    const uint64_t at_ms = replica->maintenance.at_ms;
+    const uint64_t now_ms = replica->ctx->now_ms;
+    return !has_work(replica) ? UINT64_MAX : at_ms > now_ms ? at_ms : now_ms;
+}

@@ -1,0 +1,67 @@
+/* Keeps the memory limit in each shard's state at the lowest limit of the shard's replicas.
+ *
+ * Nodes tell each other their limits for one command (db/machine/memory/meter.h). Before a write, a
+ * leader logs the shard's limit if it has changed. It raises the limit only when it has heard from
+ * every replica, so one that is down stays protected. Without budgets nothing is sent or logged.
+ */
+#ifndef Q_NODE_RAFT_APPLY_MEMORY_LIMITS_H
+#define Q_NODE_RAFT_APPLY_MEMORY_LIMITS_H
+
+#include "base/cursor.h"
+#include "core/raft/log.h"
+#include "db/machine/memory/meter.h"
+#include "node/parts.h"
+
+struct machine;
+struct node_context;
+struct replica;
+struct request;
+
+/* Of a node. */
+struct memory_limits {
+    bool is_in_use;   /* Some node or shard is known to have a limit. */
+    uint64_t changes; /* Of what peers have reported. */
+    uint64_t ask_at_ms;
+};
+
+/* Of a leader: the limit at the end of its log, and the knowledge that it was chosen with. */
+struct logged_limit {
+    uint64_t bytes;
+    raft_term term;
+    uint64_t changes;
+    uint64_t map_version;
+};
+
+void memory_limits_tick(struct groups *groups);
+uint64_t memory_limits_deadline(const struct groups *groups);
+void memory_limits_receive(struct groups *groups,
+                           node_id from,
+                           uint64_t incarnation,
+                           struct reader *r);
+
+/* The limit of a node, and the lowest one of a shard's replicas. 0 = none is known. */
+uint64_t memory_limit_of_node(const struct groups *groups, node_id id);
+uint64_t memory_limit_of_shard(const struct groups *groups, group_id group);
+
+enum memory_verdict {
+    MEMORY_FITS,
+    MEMORY_REFUSED,
+    MEMORY_NEEDS_TRIAL /* No limit is logged that would stop it (speculation_fits). */
+};
+
+/* For a leader that is about to propose a write of `size` bytes. Unless it fits, *out_limit is the
+ * shard's limit. */
+enum memory_verdict memory_limits_admit(struct replica *replica,
+                                        const struct request *write,
+                                        size_t size,
+                                        uint64_t *out_limit);
+
+/* Stops the node after machine_apply has returned Q_ENOMEM, and names the budget that it needs. */
+void memory_limits_fail(struct node_context *ctx, const struct machine *machine);
+
+/* The bytes of the changes and messages that are kept for watchers and subscribers. */
+uint64_t memory_of_histories(const struct groups *groups);
+/* The bytes of an incoming snapshot that wait for the disk. */
+uint64_t memory_of_snapshots(const struct groups *groups);
+
+#endif

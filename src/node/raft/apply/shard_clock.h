@@ -1,0 +1,48 @@
+/* A leader's side of shard time: it stamps entries with cluster time (cluster_clock.h), and rewinds
+ * a shard that is ahead of it (machine/shard_time.h).
+ */
+#ifndef Q_NODE_RAFT_APPLY_SHARD_CLOCK_H
+#define Q_NODE_RAFT_APPLY_SHARD_CLOCK_H
+
+#include "base/ids.h"
+#include "core/raft/log.h"
+#include "node/parts.h"
+
+#include <stdbool.h>
+
+/* A shard that is further ahead of cluster time is rewound. Well above what the clocks of two
+ * leaders may differ by while both agree with the majority. */
+#define SHARD_AHEAD_MAX_MS 1000
+
+struct replica;
+struct request;
+
+/* A replica's part; valid in `term` only. */
+struct shard_clock {
+    raft_term term;
+    raft_index change_index; /* The last entry that may change the offset. */
+    raft_index purge_index;  /* The last tick that removes expired keys before a rewind. */
+    uint64_t rewind_to_ms;   /* Of the last rewind proposed. */
+    uint64_t compared_at_ms; /* Writes compare shard time with cluster time once per ms. */
+    uint64_t ahead_since_ms; /* When the shard was found to be ahead; 0 = it is not. */
+    bool has_begun;          /* An OP_CLOCK was proposed. */
+};
+
+/* The stamp for the leader's next entry. */
+hlc_time shard_clock_stamp(struct replica *replica);
+/* Whether the leader may serve the request now. If not, it is to be parked: cluster time is not
+ * settled, or the shard's offset is being changed, which this call may have begun. */
+bool shard_clock_admits(struct replica *replica, const struct request *request);
+/* Before an OP_TAKE is stamped: its stamp is to be above the giver's versions and time. */
+void shard_clock_observe_giver(struct replica *replica, const struct request *take);
+/* The shard is ahead of a confirmed cluster time, and is about to be rewound. */
+bool shard_clock_is_ahead(const struct replica *replica);
+/* Proposes an entry of the leader's own that has no arguments. False when the log takes none. */
+bool shard_clock_propose(struct replica *replica, const struct request *request);
+
+/* After entries were applied. */
+void shard_clock_applied(struct replica *replica);
+void shard_clock_turn(struct replica *replica);
+uint64_t shard_clock_deadline(const struct replica *replica);
+
+#endif

@@ -1,0 +1,255 @@
+/* Results of checksum entries on their way to the leader, and what comes of them. */
+#include "base/check.h"
+#include "base/mark.h"
+#include "base/os/log.h"
+#include "node/context/context.h"
+#include "node/links/peer_message.h"
+#include "node/links/peers.h"
+#include "node/raft/checksum/checksum.h"
+#include "node/raft/checksum/checksum_compare.h"
+#include "node/raft/checksum/quarantine.h"
+#include "node/raft/private.h"
+#include "node/raft/replica.h"
+
+/* A result without an answer is sent again, at growing distances; then it is given up: without a
+ * majority the leader has none. */
+#define AGAIN_FIRST_MS 500
+#define TRIES_MAX      6
+
+static void send_report(struct replica *replica, node_id to)
+{
+    struct groups *groups = replica->groups;
+    const struct checksum_result *result = &replica->checks.result;
+    struct buf *out = links_send_begin(groups->links, to, PEER_CHECKSUM);
+    if (out == NULL) {
+        return;
+    }
+    const struct checksum_report report = {.group = replica->group,
+                                           .term = result->term,
+                                           .index = result->index,
+                                           .hash = result->hash};
+    struct writer w = writer_of(buf_reserve(out, CHECKSUM_REPORT_SIZE), CHECKSUM_REPORT_SIZE);
+    checksum_report_write(&w, &report);
+    Q_CHECK(!w.failed);
+    buf_added(out, writer_size(&w));
+    links_send_end(groups->links, to);
+}
+
+static void send_verdict(struct replica *replica,
+                         node_id to,
+                         const struct checksum_report *report,
+                         enum checksum_status status,
+                         uint64_t hash)
+{
+    struct groups *groups = replica->groups;
+    struct buf *out = links_send_begin(groups->links, to, PEER_CHECKSUM_VERDICT);
+    if (out == NULL) {
+        return;
+    }
+    const struct checksum_verdict verdict = {.group = report->group,
+                                             .term = report->term,
+                                             .index = report->index,
+                                             .status = status,
+                                             .hash = hash};
+    struct writer w = writer_of(buf_reserve(out, CHECKSUM_VERDICT_SIZE), CHECKSUM_VERDICT_SIZE);
+    checksum_verdict_write(&w, &verdict);
+    Q_CHECK(!w.failed);
+    buf_added(out, writer_size(&w));
+    links_send_end(groups->links, to);
+}
+
+/* ---- the leader ---- */
+
+static void report_divergence(struct replica *replica,
+                              const struct comparison_result *result,
+                              uint64_t hash)
+{
+    struct node_context *ctx = replica->ctx;
+    Q_MARK(CHECKSUM_DIVERGES);
+    ctx->counters.divergences++;
+    log_event(LOG_ERROR, "replica_diverged",
+              "group=%u node=%u index=%llu hash=%016llx others=%016llx", replica->group,
+              result->node, (unsigned long long)replica->checks.comparison.index,
+              (unsigned long long)result->hash, (unsigned long long)hash);
+}
+
+/* Acts on one result of a comparison with a majority. */
+static void tell(struct replica *replica, struct comparison_result *result, uint64_t hash)
+{
+    struct node_context *ctx = replica->ctx;
+    const struct comparison *comparison = &replica->checks.comparison;
+    const bool diverges = result->hash != hash;
+    const struct checksum_report report = {
+        .group = replica->group, .term = comparison->term, .index = comparison->index};
+    if (diverges && !result->is_told) {
+        report_divergence(replica, result, hash);
+    }
+    result->is_told = true;
+    if (result->node == ctx->self) {
+        if (diverges) {
+            fence_raise(replica);
+        }
+    } else {
+        send_verdict(replica, result->node, &report, diverges ? CHECKSUM_DIVERGES : CHECKSUM_EQUAL,
+                     hash);
+    }
+}
+
+static void tell_split(struct replica *replica)
+{
+    struct node_context *ctx = replica->ctx;
+    struct comparison *comparison = &replica->checks.comparison;
+    const struct checksum_report report = {
+        .group = replica->group, .term = comparison->term, .index = comparison->index};
+    if (!comparison->is_split) {
+        ctx->counters.splits++;
+    }
+    for (size_t i = 0; i < comparison->count; i++) {
+        const struct comparison_result *result = &comparison->results[i];
+        if (!comparison->is_split) {
+            log_event(LOG_ERROR, "replicas_disagree",
+                      "group=%u node=%u index=%llu hash=%016llx reason=\"no majority agrees, so "
+                      "that nobody can tell which one is wrong\"",
+                      replica->group, result->node, (unsigned long long)comparison->index,
+                      (unsigned long long)result->hash);
+        }
+        if (result->node != ctx->self) {
+            send_verdict(replica, result->node, &report, CHECKSUM_UNKNOWN, 0);
+        }
+    }
+    comparison->is_split = true;
+}
+
+/* Acts on what is new, and once more on the result of `from`, who has not heard of it. */
+static void judge(struct replica *replica, node_id from)
+{
+    struct comparison *comparison = &replica->checks.comparison;
+    uint64_t hash = 0;
+    switch (comparison_judge(comparison, &replica->raft.configuration, &hash)) {
+    case COMPARISON_OPEN: return;
+    case COMPARISON_SPLIT: tell_split(replica); return;
+    case COMPARISON_DECIDED: break;
+    }
+    for (size_t i = 0; i < comparison->count; i++) {
+        struct comparison_result *result = &comparison->results[i];
+        if (!result->is_told || result->node == from) {
+            tell(replica, result, hash);
+        }
+    }
+}
+
+/* Is it the entry under comparison, or a later one that this log holds? */
+static bool is_compared(const struct replica *replica, const struct checksum_report *report)
+{
+    const struct comparison *comparison = &replica->checks.comparison;
+    if (report->index == comparison->index) {
+        return report->term == comparison->term;
+    }
+    raft_term term = 0;
+    return report->index > comparison->index &&
+           raft_log_term(&replica->raft.log, report->index, &term) && term == report->term;
+}
+
+static void take(struct replica *replica, node_id from, const struct checksum_report *report)
+{
+    struct comparison *comparison = &replica->checks.comparison;
+    if (!is_compared(replica, report)) {
+        Q_MARK(CHECKSUM_REPORT_LATE);
+        if (from != replica->ctx->self) {
+            send_verdict(replica, from, report, CHECKSUM_UNKNOWN, 0);
+        }
+        return;
+    }
+    comparison_begin(comparison, report->term, report->index);
+    if (comparison_add(comparison, from, report->hash) != NULL) {
+        judge(replica, from);
+    }
+}
+
+void checksum_report_receive(struct replica *replica,
+                             node_id from,
+                             const struct checksum_report *report)
+{
+    if (replica->raft.role == RAFT_LEADER && raft_progress_of(&replica->raft, from) != NULL) {
+        take(replica, from, report);
+    } else {
+        send_verdict(replica, from, report, CHECKSUM_UNKNOWN, 0);
+    }
+}
+
+/* ---- the replica ---- */
+
+static void link_report(struct replica *replica)
+{
+    struct groups *groups = replica->groups;
+    struct checks *checks = &replica->checks;
+    struct list *before = &groups->reports;
+    while (
+        before->previous != &groups->reports &&
+        LIST_ITEM(before->previous, struct replica, checks.report_link)->checks.result.again_at_ms >
+            checks->result.again_at_ms) {
+        before = before->previous;
+    }
+    list_append(before, &checks->report_link);
+}
+
+void checksum_deliver(struct replica *replica)
+{
+    struct node_context *ctx = replica->ctx;
+    struct checksum_result *result = &replica->checks.result;
+    list_remove(&replica->checks.report_link);
+    if (replica->raft.role == RAFT_LEADER) {
+        const struct checksum_report report = {.group = replica->group,
+                                               .term = result->term,
+                                               .index = result->index,
+                                               .hash = result->hash};
+        take(replica, ctx->self, &report);
+        return;
+    }
+    if (replica->raft.leader != NODE_NONE) {
+        send_report(replica, replica->raft.leader);
+    }
+    if (result->tries < TRIES_MAX) {
+        result->again_at_ms = ctx->now_ms + ((uint64_t)AGAIN_FIRST_MS << result->tries);
+        result->tries++;
+        link_report(replica);
+    }
+}
+
+void checksum_reports_turn(struct groups *groups)
+{
+    while (checksum_reports_deadline(groups) <= groups->ctx->now_ms) {
+        Q_MARK(CHECKSUM_REPORT_AGAIN);
+        checksum_deliver(LIST_ITEM(groups->reports.next, struct replica, checks.report_link));
+    }
+}
+
+uint64_t checksum_reports_deadline(const struct groups *groups)
+{
+    return list_is_empty(&groups->reports)
+               ? UINT64_MAX
+               : LIST_ITEM(groups->reports.next, struct replica, checks.report_link)
+                     ->checks.result.again_at_ms;
+}
+
+void checksum_verdict_receive(struct replica *replica,
+                              node_id from,
+                              const struct checksum_verdict *verdict)
+{
+    (void)from;
+    struct checks *checks = &replica->checks;
+    /* Only an answer to the last result counts, and only once. */
+    if (list_is_empty(&checks->report_link) || verdict->index != checks->result.index ||
+        verdict->term != checks->result.term) {
+        Q_MARK(CHECKSUM_VERDICT_LATE);
+        return;
+    }
+    list_remove(&checks->report_link);
+    if (verdict->status == CHECKSUM_DIVERGES && verdict->hash != checks->result.hash) {
+        log_event(LOG_ERROR, "replica_diverged",
+                  "group=%u node=%u index=%llu hash=%016llx others=%016llx", replica->group,
+                  replica->ctx->self, (unsigned long long)verdict->index,
+                  (unsigned long long)checks->result.hash, (unsigned long long)verdict->hash);
+        fence_raise(replica);
+    }
+}

@@ -1,0 +1,174 @@
+#include "node/raft/checksum/quarantine.h"
+
+#include "base/check.h"
+#include "base/mark.h"
+#include "base/os/log.h"
+#include "node/context/context.h"
+#include "node/groups/groups.h"
+#include "node/links/peer_message.h"
+#include "node/links/peers.h"
+#include "node/raft/checksum/checksum.h"
+#include "node/raft/liveness.h"
+#include "node/raft/private.h"
+#include "node/raft/replica.h"
+
+#define ASK_EVERY_MS 500
+/* A replica that was rebuilt and is wrong again, so many times within this time, has no sound
+ * machine below it. */
+#define RAISES_MAX       3
+#define RAISES_WITHIN_MS ((uint64_t)3600 * 1000)
+
+void fence_init(struct fence *fence)
+{
+    list_init(&fence->link);
+}
+
+bool fence_is_durable(const struct replica *replica)
+{
+    return wal_durable(replica->ctx->wal) >= replica->fence.ticket;
+}
+
+static void put_up(struct replica *replica, raft_index at)
+{
+    struct fence *fence = &replica->fence;
+    struct groups *groups = replica->groups;
+    fence->is_up = true;
+    fence->at = at;
+    fence->ask_at_ms = groups->ctx->now_ms;
+    list_append(&groups->fenced, &fence->link);
+    replica_wake(replica);
+    raft_fence(&replica->raft, true);
+}
+
+/* True when it has happened too often. */
+static bool count_raise(struct replica *replica)
+{
+    struct fence *fence = &replica->fence;
+    const uint64_t now_ms = replica->ctx->now_ms;
+    if (fence->count == 0 || now_ms >= fence->since_ms + RAISES_WITHIN_MS) {
+        fence->count = 0;
+        fence->since_ms = now_ms;
+    }
+    fence->count++;
+    return fence->count >= RAISES_MAX;
+}
+
+void fence_raise(struct replica *replica)
+{
+    struct groups *groups = replica->groups;
+    struct fence *fence = &replica->fence;
+    if (fence->is_up || snapshot_is_installing(replica)) {
+        return; /* The state that differed is being replaced. */
+    }
+    Q_MARK(FENCE_RAISED);
+    Q_MARK_IF(FENCE_RAISED_LEADER, replica->raft.role == RAFT_LEADER);
+    Q_CHECK(replica->machine.meta.applied_index == replica->raft.applied_index);
+    groups->ctx->counters.fences_total++;
+    put_up(replica, replica->raft.applied_index);
+    log_event(LOG_ERROR, "replica_fenced", "group=%u applied=%llu", replica->group,
+              (unsigned long long)fence->at);
+    fence->ticket = replica_save_state(replica, replica->raft.hard);
+    snapshot_send_leave(replica);
+    groups->events.replica_fenced(groups->events.owner, replica);
+    replica_touch(replica);
+    if (count_raise(replica)) {
+        node_fail(groups->ctx, Q_ECORRUPT,
+                  "the state of group %u in db/ came to differ from the other replicas' %u times "
+                  "within an hour, each time after it had been rebuilt: the memory or the disk of "
+                  "this machine is bad; have both tested before this node is started again",
+                  replica->group, fence->count);
+    }
+}
+
+void fence_recover(struct replica *replica, raft_index at)
+{
+    if (at == 0 || replica->raft.applied_index > at) {
+        return;
+    }
+    Q_MARK(FENCE_RECOVERED);
+    log_event(LOG_ERROR, "replica_fenced", "group=%u applied=%llu", replica->group,
+              (unsigned long long)replica->raft.applied_index);
+    put_up(replica, at);
+}
+
+void fence_lift(struct replica *replica)
+{
+    struct fence *fence = &replica->fence;
+    if (!fence->is_up) {
+        return;
+    }
+    Q_MARK(FENCE_LIFTED);
+    Q_CHECK(replica->raft.applied_index > fence->at);
+    log_event(LOG_INFO, "replica_rebuilt", "group=%u index=%llu", replica->group,
+              (unsigned long long)replica->raft.applied_index);
+    fence->is_up = false;
+    fence->at = 0;
+    list_remove(&fence->link);
+    raft_fence(&replica->raft, false);
+}
+
+/* ---- asking ---- */
+
+bool fence_ask_for_snapshot(struct replica *replica)
+{
+    struct groups *groups = replica->groups;
+    const node_id leader = replica->raft.leader;
+    if (leader == NODE_NONE || leader == groups->ctx->self || snapshot_is_installing(replica)) {
+        return false;
+    }
+    struct buf *out = links_send_begin(groups->links, leader, PEER_REBUILD);
+    if (out == NULL) {
+        return false;
+    }
+    const struct rebuild_request request = {
+        .group = replica->group, .term = replica->raft.hard.term, .applied = replica->fence.at};
+    struct writer w = writer_of(buf_reserve(out, REBUILD_REQUEST_SIZE), REBUILD_REQUEST_SIZE);
+    rebuild_request_write(&w, &request);
+    Q_CHECK(!w.failed);
+    buf_added(out, writer_size(&w));
+    links_send_end(groups->links, leader);
+    return true;
+}
+
+void fence_turn(struct groups *groups)
+{
+    for (struct list *link = groups->fenced.next; link != &groups->fenced; link = link->next) {
+        struct replica *replica = LIST_ITEM(link, struct replica, fence.link);
+        if (replica->resume.is_done && groups->ctx->now_ms >= replica->fence.ask_at_ms) {
+            const bool has_asked = fence_ask_for_snapshot(replica);
+            replica->fence.ask_at_ms =
+                groups->ctx->now_ms +
+                (has_asked ? ASK_EVERY_MS : groups->ctx->options.heartbeat_ms);
+        }
+    }
+}
+
+uint64_t fence_deadline(const struct groups *groups)
+{
+    uint64_t at = UINT64_MAX;
+    for (struct list *link = groups->fenced.next; link != &groups->fenced; link = link->next) {
+        const struct replica *replica = LIST_ITEM(link, struct replica, fence.link);
+        if (replica->resume.is_done && replica->fence.ask_at_ms < at) {
+            at = replica->fence.ask_at_ms;
+        }
+    }
+    return at;
+}
+
+void fence_request_receive(struct replica *replica,
+                           node_id from,
+                           const struct rebuild_request *request)
+{
+    const struct raft *raft = &replica->raft;
+    if (raft->role != RAFT_LEADER || raft->hard.term != request->term || replica->fence.is_up ||
+        raft_progress_of(raft, from) == NULL) {
+        return;
+    }
+    if (raft->applied_index > request->applied) {
+        snapshot_send_rebuild(replica, from);
+    } else if (raft->log.last_index == raft->applied_index) {
+        /* Only a state behind its own tells the other one that its own has been replaced. */
+        Q_MARK(FENCE_REQUEST_NEEDS_ENTRY);
+        checksum_propose(replica);
+    }
+}

@@ -1,0 +1,54 @@
+/* Decides when a node sends the appends of the shards that it leads (decision 0036).
+ *
+ * A message and the sync that it causes cost far more than the entries in them. So the decision is
+ * made for each peer, and the waiting appends of all shards leave together: in one write to the
+ * socket, for one sync of the peer's log.
+ *
+ * Only timing is decided here. Raft builds the appends, and holds them until they are released.
+ */
+#ifndef Q_NODE_RAFT_LOG_APPEND_BATCHING_H
+#define Q_NODE_RAFT_LOG_APPEND_BATCHING_H
+
+#include "base/ids.h"
+#include "base/list.h"
+#include "node/parts.h"
+
+#include <stdbool.h>
+
+struct replica;
+
+struct linger_peer {
+    struct list link;    /* In linger.peers while appends wait for the peer. */
+    uint64_t sent_at_ms; /* When entries were last released to it. */
+    bool is_busy;        /* The last two releases had entries, and came in close succession. */
+    bool owes_ack;       /* It has not acknowledged the last release. */
+
+    /* These describe the appends that wait. */
+    bool is_needed; /* A commit depends on one of them. */
+    bool is_spare;  /* The peer is a spare follower in all their shards. */
+
+    /* These are set only within linger_release. */
+    bool is_due;
+    bool gets_entries;
+};
+
+struct linger {
+    struct list replicas;     /* Leaders with an append that waits. */
+    struct list peers;        /* struct linger_peer. */
+    uint64_t committed_at_ms; /* The latest commit of a shard that this node leads. */
+};
+
+/* Registers the replica's waiting appends. Call it after any input to Raft. */
+void linger_note(struct replica *replica);
+/* Calls linger_note for every touched replica. */
+void linger_note_touched(struct groups *groups);
+/* Raft has received that peer's reply to an append. */
+void linger_note_reply(struct replica *replica, node_id from);
+/* Releases the appends of every peer that is due, and touches their replicas. */
+void linger_release(struct groups *groups);
+/* When the next peer is due; UINT64_MAX if no append waits. */
+uint64_t linger_deadline(const struct groups *groups);
+/* The number of proposed entries that have been neither sent nor logged. */
+uint64_t linger_entry_count(const struct groups *groups);
+
+#endif

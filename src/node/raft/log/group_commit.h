@@ -1,0 +1,42 @@
+/* Group commit across clients that have just been answered (docs/decisions/0087-gathering.md).
+ *
+ * Clients that wait for each reply split into batches that take turns, each with its own syncs. So
+ * a node that answers a small batch of writes holds its appends and its next log write until those
+ * replies are out, and for as long as each poll of the sockets brings further writes. It never
+ * sleeps for them.
+ */
+#ifndef Q_NODE_RAFT_LOG_GROUP_COMMIT_H
+#define Q_NODE_RAFT_LOG_GROUP_COMMIT_H
+
+#include "node/parts.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* Zeroed = nothing is held. */
+struct gathering {
+    bool is_on;
+    uint64_t waiting; /* Entries that were held in the last turn. */
+    uint64_t began_ms;
+    uint32_t turns;
+
+    /* Of the next two calls, since the last turn. */
+    uint32_t write_count;
+    uint32_t answered_count;
+};
+
+/* For writes that no local leader proposes: one has been passed on, or has been answered. */
+void gathering_note_write(struct groups *groups);
+void gathering_note_answer(struct groups *groups);
+
+/* Begins, continues or ends gathering. Call it before the output of a turn is collected. */
+void gathering_turn(struct groups *groups);
+/* While true, no append is released, and the next turn is due at once. */
+bool gathering_is_on(const struct groups *groups);
+/* Whether the next log write waits. It holds the entries of other leaders too, which would
+ * otherwise get a sync of their own just before this node's. */
+bool gathering_holds_log(const struct groups *groups);
+/* At once while gathering is on, else UINT64_MAX. */
+uint64_t gathering_deadline(const struct groups *groups);
+
+#endif

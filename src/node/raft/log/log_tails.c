@@ -1,0 +1,94 @@
+#include "node/raft/log/log_tails.h"
+
+#include "base/check.h"
+#include "base/os/heap.h"
+#include "node/context/context.h"
+#include "node/raft/log/archive_holds.h"
+#include "node/raft/private.h"
+#include "store/wal/history.h"
+
+static size_t place_of(const struct log_tails *all, group_id group)
+{
+    size_t low = 0;
+    size_t high = all->count;
+    while (low < high) {
+        const size_t middle = low + (high - low) / 2;
+        if (all->items[middle].group < group) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low;
+}
+
+static bool is_removed(const struct groups *groups, group_id group)
+{
+    return cluster_map_is_gone(groups->ctx->view.map, CLUSTER_GONE_SHARD, group);
+}
+
+bool log_tails_want(const struct groups *groups, group_id group)
+{
+    return archive_holds_index(groups, group) != WAL_INDEX_NONE &&
+           groups->log_tails.count < LOG_TAILS_MAX;
+}
+
+size_t log_tails_count(const struct groups *groups)
+{
+    return groups->log_tails.count;
+}
+
+void log_tails_add(struct groups *groups, const struct log_tail *tail)
+{
+    Q_CHECK(log_tails_find(groups, tail->group) == NULL);
+    struct log_tails *all = &groups->log_tails;
+    const size_t place = place_of(all, tail->group);
+    all->items = heap_realloc(all->items, (all->count + 1) * sizeof *all->items);
+    memmove(all->items + place + 1, all->items + place, (all->count - place) * sizeof *all->items);
+    all->items[place] = *tail;
+    all->count++;
+    wal_persist_history(groups->ctx->wal);
+    wal_retain(groups->ctx->wal, tail->group, archive_holds_index(groups, tail->group));
+    wal_release(groups->ctx->wal, tail->group, UINT64_MAX);
+}
+
+const struct log_tail *log_tails_find(const struct groups *groups, group_id group)
+{
+    const struct log_tails *all = &groups->log_tails;
+    const size_t place = place_of(all, group);
+    return place < all->count && all->items[place].group == group ? &all->items[place] : NULL;
+}
+
+void log_tails_discard(struct groups *groups, group_id group)
+{
+    struct log_tails *all = &groups->log_tails;
+    if (log_tails_find(groups, group) != NULL) {
+        const size_t place = place_of(all, group);
+        all->count--;
+        memmove(all->items + place, all->items + place + 1,
+                (all->count - place) * sizeof *all->items);
+    }
+    /* If the record is lost, the next start discards the tail again. */
+    (void)(is_removed(groups, group) ? wal_append_forget : wal_append_reset)(groups->ctx->wal,
+                                                                             group);
+}
+
+uint64_t log_tails_update(struct groups *groups)
+{
+    uint64_t most = 0;
+    for (size_t i = groups->log_tails.count; i > 0; i--) {
+        const struct log_tail *tail = &groups->log_tails.items[i - 1];
+        const raft_index held = archive_holds_index(groups, tail->group);
+        /* An archiver that has all entries of a removed shard must still learn that they are all.
+         */
+        if (held == WAL_INDEX_NONE ||
+            (held >= tail->state.committed && !is_removed(groups, tail->group))) {
+            log_tails_discard(groups, tail->group);
+            continue;
+        }
+        wal_retain(groups->ctx->wal, tail->group, held);
+        const uint64_t size = wal_history_size_after(groups->ctx->wal, tail->group, held);
+        most = size > most ? size : most;
+    }
+    return most;
+}

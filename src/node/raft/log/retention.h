@@ -1,0 +1,37 @@
+/* How much of the log a node retains on disk for replicas that lag (decision 0113).
+ *
+ * Entries that every member has are not retained, so a healthy cluster pays nothing. Followers
+ * retain the same entries as their leader, because any of them may lead when the member returns.
+ *
+ * For a member that is away, the limit is the size of the data, past which a snapshot is cheaper.
+ * For one that is being refilled, it is only the free space: dropping its log would waste all that
+ * was sent. The log never takes the disk's reserve, so a stalled refill cannot stop writes.
+ * Archives (archive_holds.h) may take half of the free space.
+ */
+#ifndef Q_NODE_RAFT_LOG_RETENTION_H
+#define Q_NODE_RAFT_LOG_RETENTION_H
+
+#include "node/parts.h"
+
+#include <stdint.h>
+
+struct replica;
+
+/* The size to which the retained log is trimmed. Starts zeroed. */
+struct retention_limit {
+    uint64_t size;
+    uint64_t updated_at_ms;
+};
+
+/* The limit rises to `needed` at once, falls to it gradually, and never exceeds `room`. */
+void retention_limit_update(struct retention_limit *limit,
+                            uint64_t needed,
+                            uint64_t room,
+                            uint64_t now_ms);
+/* Tells the log which of the replica's entries to retain. Call it before they leave memory. */
+void retention_update(struct replica *replica);
+/* Drops retained segments that are no longer needed or have no room, and gives up the snapshots
+ * that needed them. */
+void retention_enforce(struct groups *groups, struct retention_limit *limit);
+
+#endif

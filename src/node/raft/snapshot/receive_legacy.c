@@ -1,0 +1,655 @@
+/* Receives the uncompressed snapshots of clusters before version 4, and stages them in the file
+ * that releases up to 0.3.0 can install after a rollback. Later clusters send group 0 this way
+ * while receive.c is busy with a shard.
+ *
+ *   chunks -> snapshots/incoming --(complete, synced, read back)--> rename snapshots/install
+ *   install: delete the group's range, write its records in batches, META (applied index) last;
+ *   flush; only when the engine shows the index as persisted: reset the log, tell raft, remove
+ * file.
+ *
+ * At start a file `snapshots/install` newer than the engine's applied index is installed again from
+ * its beginning, once all of it proved right: docs/formats/storage.md has its form.
+ */
+#include "base/check.h"
+#include "base/hash.h"
+#include "base/min_max.h"
+#include "base/os/heap.h"
+#include "node/context/context.h"
+#include "node/groups/disk_space.h"
+#include "node/links/peer_message.h"
+#include "node/links/peers.h"
+#include "node/raft/snapshot/snapshot_private.h"
+
+#define DIRECTORY      "snapshots"
+#define PATH_INCOMING  "snapshots/incoming"
+#define PATH_INSTALL   "snapshots/install"
+#define FILE_MAGIC     UINT64_C(0x33504e5355514f51)
+#define FILE_HEADER    40 /* Magic, index, term, group, checksum of these. */
+#define PIECE_HEADER   16 /* Size, is_last, checksum. */
+#define BYTES_PER_TURN ((size_t)4 * 1024 * 1024)
+/* Nothing for so long, ten times what a sender takes to repeat itself: the stream is no more. */
+#define PATIENCE_MS 3000
+
+enum receive_phase {
+    RECEIVE_CHUNKS,
+    RECEIVE_VERIFY,  /* The file is complete, and is read back in slices. */
+    RECEIVE_CLEAR,   /* The old rows are to be deleted. */
+    RECEIVE_INSTALL, /* Writing records into the engine. */
+    RECEIVE_META,    /* Only the applied index is missing. */
+    RECEIVE_PERSIST  /* All written; waiting for the engine's flush. */
+};
+
+struct legacy_receiver {
+    struct replica *replica; /* Borrowed: whose state it becomes; at a start NULL. */
+    group_id group;
+    enum receive_phase phase;
+    node_id from;
+    uint64_t from_incarnation;
+    uint64_t id;
+    raft_index index;
+    raft_term index_term;
+    uint32_t next_sequence;
+    uint64_t checksum;      /* Of the chunks so far, as the leader counts. */
+    uint64_t file_checksum; /* Of the pieces written, or read, so far. */
+    struct file *file;      /* Owned. */
+    uint64_t file_size;     /* Once it is read. */
+    uint64_t offset;        /* Written so far; in INSTALL: read so far. */
+    struct buf rest;        /* Owned: records read, not yet parsed. */
+    struct buf meta;        /* Owned: the META record's value, written last. */
+    uint64_t heard_at_ms;
+};
+
+static void close_file(struct node_context *ctx, struct legacy_receiver *receiver)
+{
+    if (receiver->file != NULL) {
+        ctx->files->close(ctx->files->context, receiver->file);
+        receiver->file = NULL;
+    }
+}
+
+static void receiver_free(struct node_context *ctx, struct legacy_receiver *receiver)
+{
+    if (receiver == NULL) {
+        return;
+    }
+    close_file(ctx, receiver);
+    buf_deinit(&receiver->rest);
+    buf_deinit(&receiver->meta);
+    heap_free(receiver);
+}
+
+void legacy_receive_stop(struct groups *groups)
+{
+    receiver_free(groups->ctx, groups->snapshots->legacy);
+    groups->snapshots->legacy = NULL;
+}
+
+static struct snapshot_transfer transfer_of(const struct legacy_receiver *receiver)
+{
+    return (struct snapshot_transfer){
+        .group = receiver->group,
+        .from = receiver->from,
+        .to = receiver->replica->ctx->self,
+        .phase =
+            receiver->phase == RECEIVE_CHUNKS ? SNAPSHOT_PHASE_COPYING : SNAPSHOT_PHASE_INSTALLING,
+        .index = receiver->index,
+        .bytes_done = receiver->phase == RECEIVE_CHUNKS ? receiver->offset : receiver->file_size,
+    };
+}
+
+static void discard(struct groups *groups)
+{
+    legacy_receive_stop(groups);
+    (void)groups->ctx->files->remove(groups->ctx->files->context,
+                                     PATH_INCOMING); /* Or at a start. */
+}
+
+void legacy_receive_leave(const struct replica *replica)
+{
+    if (replica->groups->snapshots->legacy != NULL &&
+        replica->groups->snapshots->legacy->replica == replica) {
+        discard(replica->groups);
+    }
+}
+
+bool legacy_receive_yields(struct groups *groups)
+{
+    const struct legacy_receiver *receiver = groups->snapshots->legacy;
+    if (receiver != NULL && receiver->phase == RECEIVE_CHUNKS &&
+        groups->ctx->now_ms >= receiver->heard_at_ms + PATIENCE_MS) {
+        discard(groups);
+    }
+    return groups->snapshots->legacy == NULL;
+}
+
+static void send_ack(const struct replica *replica,
+                     node_id to,
+                     uint64_t id,
+                     uint32_t next_sequence,
+                     enum snapshot_status status)
+{
+    struct groups *groups = replica->groups;
+    struct buf *out = links_send_begin(groups->links, to, PEER_SNAPSHOT_ACK);
+    if (out == NULL) {
+        return;
+    }
+    const struct snapshot_ack ack = {
+        .group = replica->group, .id = id, .next_sequence = next_sequence, .status = status};
+    struct writer w = writer_of(buf_reserve(out, SNAPSHOT_ACK_SIZE), SNAPSHOT_ACK_SIZE);
+    snapshot_ack_write(&w, &ack);
+    Q_CHECK(!w.failed);
+    buf_added(out, writer_size(&w));
+    links_send_end(groups->links, to);
+}
+
+/* Refuses the stream `id`, and discards what is staged. */
+static void give_up(struct replica *replica, node_id from, uint64_t id, raft_index index, int err)
+{
+    const struct snapshot_transfer attempt = {
+        .group = replica->group, .from = from, .to = replica->ctx->self, .index = index};
+    (void)snapshot_note_refusal(replica->groups, &attempt,
+                                err); /* The reply has no field for it. */
+    send_ack(replica, from, id, 0, SNAPSHOT_REFUSED);
+    discard(replica->groups);
+}
+
+/* ---- installation ---- */
+
+/* One engine batch: what was parsed of the file so far. */
+struct install_batch {
+    struct overlay overlay;
+    size_t bytes;
+};
+
+/* Takes the records of a piece, which has only whole ones. */
+static int parse_records(struct legacy_receiver *receiver, struct install_batch *batch)
+{
+    struct storage_key meta;
+    storage_key_meta(&meta, receiver->group);
+    struct reader r = reader_of(buf_bytes(&receiver->rest));
+    while (reader_left(&r) > 0) {
+        struct storage_key key;
+        struct bytes value;
+        if (!snapshot_row_read(&r, receiver->group, &key, &value)) {
+            return Q_ECORRUPT;
+        }
+        if (bytes_equal(storage_key_bytes(&key), storage_key_bytes(&meta))) {
+            buf_clear(&receiver->meta);
+            buf_append(&receiver->meta, value);
+        } else {
+            overlay_put(&batch->overlay, storage_key_bytes(&key), value);
+            batch->bytes += key.size + value.size;
+        }
+    }
+    buf_clear(&receiver->rest);
+    return Q_OK;
+}
+
+static int write_batch(struct node_context *ctx, struct install_batch *batch)
+{
+    const int err = ctx->engine->ops->write(ctx->engine, batch->overlay.operations,
+                                            batch->overlay.operation_count);
+    overlay_clear(&batch->overlay);
+    return err;
+}
+
+/* Fewer bytes than `size` mean that the file ends there: what cannot be read is told from what is
+ * not there, for the first may pass. */
+static int read_file(struct node_context *ctx,
+                     struct legacy_receiver *receiver,
+                     uint64_t offset,
+                     uint8_t *out,
+                     size_t size,
+                     size_t *out_got)
+{
+    const struct files *files = ctx->files;
+    const int err = files->read(files->context, receiver->file, offset, out, size, out_got);
+    const bool is_short = *out_got < size && offset + *out_got < receiver->file_size;
+    return err == Q_OK && is_short ? Q_EIO : err;
+}
+
+/* Reads the next piece of the file into `rest`; *out_last when it is the last one. */
+static int read_piece(struct node_context *ctx, struct legacy_receiver *receiver, bool *out_last)
+{
+    uint8_t header[PIECE_HEADER];
+    size_t got = 0;
+    int err = read_file(ctx, receiver, receiver->offset, header, sizeof header, &got);
+    if (err != Q_OK) {
+        return err;
+    }
+    struct reader r = reader_of(bytes_of(header, got));
+    const size_t size = read_u32(&r);
+    const uint32_t is_last = read_u32(&r);
+    const uint64_t checksum = read_u64(&r);
+    if (r.failed || size > FRAME_SIZE_MAX || is_last > 1) {
+        return Q_ECORRUPT;
+    }
+    const size_t before = buf_size(&receiver->rest); /* Of a record that goes on in this piece. */
+    err = read_file(ctx, receiver, receiver->offset + sizeof header,
+                    buf_reserve(&receiver->rest, size), size, &got);
+    if (err != Q_OK) {
+        return err;
+    }
+    buf_added(&receiver->rest, got);
+    const struct bytes data = bytes_of(buf_bytes(&receiver->rest).data + before, got);
+    receiver->file_checksum = hash_bytes_seeded(data, receiver->file_checksum + is_last);
+    if (got < size || receiver->file_checksum != checksum) {
+        return Q_ECORRUPT;
+    }
+    receiver->offset += sizeof header + size;
+    *out_last = is_last == 1;
+    return Q_OK;
+}
+
+/* Reads and writes about `limit` bytes; *out_done when that was the end of the file. */
+static int install_some(struct node_context *ctx,
+                        struct legacy_receiver *receiver,
+                        size_t limit,
+                        bool *out_done)
+{
+    struct install_batch batch = {0};
+    int err = Q_OK;
+    *out_done = false;
+    while (err == Q_OK && batch.bytes < limit && !*out_done) {
+        err = read_piece(ctx, receiver, out_done);
+        if (err == Q_OK) {
+            err = parse_records(receiver, &batch);
+        }
+    }
+    if (err == Q_OK && batch.overlay.operation_count > 0) {
+        err = write_batch(ctx, &batch);
+    }
+    overlay_deinit(&batch.overlay);
+    return err;
+}
+
+/* The record that makes the new state valid, and the request to persist it all. */
+static int write_meta(struct node_context *ctx, struct legacy_receiver *receiver)
+{
+    if (buf_size(&receiver->meta) == 0) {
+        return Q_ECORRUPT;
+    }
+    struct storage_key key;
+    storage_key_meta(&key, receiver->group);
+    const struct engine_operation operation = {
+        .kind = ENGINE_PUT,
+        .key = storage_key_bytes(&key),
+        .value = buf_bytes(&receiver->meta),
+    };
+    return ctx->engine->ops->write(ctx->engine, &operation, 1);
+}
+
+/* The header, without its checksum. */
+static void write_header(struct writer *w, const struct legacy_receiver *receiver)
+{
+    write_u64(w, FILE_MAGIC);
+    write_u64(w, receiver->index);
+    write_u64(w, receiver->index_term);
+    write_u64(w, receiver->group);
+}
+
+/* To the first piece, whose checksum continues that of the header. */
+static void rewind_file(struct legacy_receiver *receiver)
+{
+    uint8_t header[FILE_HEADER];
+    struct writer w = writer_of(header, sizeof header);
+    write_header(&w, receiver);
+    receiver->file_checksum = hash_bytes(bytes_of(header, writer_size(&w)));
+    receiver->offset = FILE_HEADER;
+}
+
+static int read_header(struct node_context *ctx, struct legacy_receiver *receiver)
+{
+    uint8_t header[FILE_HEADER];
+    size_t got = 0;
+    const int err = read_file(ctx, receiver, 0, header, sizeof header, &got);
+    if (err != Q_OK) {
+        return err;
+    }
+    struct reader r = reader_of(bytes_of(header, got));
+    const uint64_t magic = read_u64(&r);
+    receiver->index = read_u64(&r);
+    receiver->index_term = read_u64(&r);
+    const uint64_t group = read_u64(&r);
+    receiver->group = (group_id)group;
+    const uint64_t checksum = read_u64(&r);
+    rewind_file(receiver);
+    const bool is_ours = !r.failed && magic == FILE_MAGIC && group <= UINT32_MAX;
+    return is_ours && checksum == receiver->file_checksum ? Q_OK : Q_ECORRUPT;
+}
+
+/* The bytes to read in one turn: a millisecond's worth of the background rate. */
+static size_t slice_size(const struct node_context *ctx)
+{
+    const uint64_t rate = ctx->options.background_rate;
+    return rate > 0 ? min_u64(rate / 1000 + 1, BYTES_PER_TURN) : BYTES_PER_TURN;
+}
+
+/* Checks about `limit` more bytes of pieces; *out_done when that was the end of the file. */
+static int verify_some(struct node_context *ctx,
+                       struct legacy_receiver *receiver,
+                       uint64_t limit,
+                       bool *out_done)
+{
+    const uint64_t start = receiver->offset;
+    int err = Q_OK;
+    *out_done = false;
+    while (err == Q_OK && !*out_done && receiver->offset - start < limit) {
+        err = read_piece(ctx, receiver, out_done);
+        buf_clear(&receiver->rest);
+    }
+    return err;
+}
+
+/* Commits the file for installation once all of it has been read back. */
+static void verify_step(struct groups *groups, struct legacy_receiver *receiver)
+{
+    struct node_context *ctx = groups->ctx;
+    bool is_done = false;
+    int err = verify_some(ctx, receiver, slice_size(ctx), &is_done);
+    if (err != Q_OK) {
+        snapshot_note_damage(receiver->group, PATH_INCOMING, err);
+    } else if (is_done) {
+        err = ctx->files->rename(ctx->files->context, PATH_INCOMING, PATH_INSTALL);
+        err = err == Q_OK ? snapshot_sync_names(ctx) : err;
+        receiver->phase = RECEIVE_CLEAR;
+    }
+    if (err != Q_OK) {
+        installation_cancel(groups);
+        give_up(receiver->replica, receiver->from, receiver->id, receiver->index, err);
+    }
+}
+
+static int install_begin(struct node_context *ctx, struct legacy_receiver *receiver)
+{
+    receiver->phase = RECEIVE_INSTALL;
+    rewind_file(receiver);
+    buf_clear(&receiver->rest);
+    buf_clear(&receiver->meta);
+    return groups_delete_rows(ctx, receiver->group);
+}
+
+/* Makes one write, because a second one could have to wait for a flush. */
+static int install_step(struct node_context *ctx, struct legacy_receiver *receiver)
+{
+    if (receiver->phase == RECEIVE_CLEAR) {
+        return install_begin(ctx, receiver);
+    }
+    if (receiver->phase == RECEIVE_META) {
+        receiver->phase = RECEIVE_PERSIST;
+        return write_meta(ctx, receiver);
+    }
+    /* As little as one piece a turn, so that other groups are served in between; but every turn:
+     * the leader has to keep its log until this is done. */
+    bool done = false;
+    const int err = install_some(ctx, receiver, slice_size(ctx), &done);
+    if (err == Q_OK && done) {
+        receiver->phase = RECEIVE_META;
+    }
+    return err;
+}
+
+void legacy_receive_tick(struct groups *groups)
+{
+    struct legacy_receiver *receiver = groups->snapshots->legacy;
+    if (receiver == NULL || receiver->phase == RECEIVE_CHUNKS) {
+        return;
+    }
+    int err = Q_OK;
+    if (receiver->phase == RECEIVE_VERIFY) {
+        verify_step(groups, receiver);
+    } else if (receiver->phase != RECEIVE_PERSIST) {
+        err = disk_is_stalled(groups) ? Q_OK : install_step(groups->ctx, receiver);
+    } else if (installation_complete(groups)) {
+        send_ack(receiver->replica, receiver->from, receiver->id, receiver->next_sequence,
+                 SNAPSHOT_INSTALLED);
+        legacy_receive_stop(groups);
+        /* Not synced: a file that comes back after a crash is seen to be older than the state. */
+        (void)groups->ctx->files->remove(groups->ctx->files->context, PATH_INSTALL);
+    }
+    if (err != Q_OK) {
+        node_fail_storage(groups->ctx, err, "installing snapshots/install into db/ failed");
+    }
+}
+
+/* ---- chunks ---- */
+
+static int open_incoming(struct node_context *ctx, struct legacy_receiver *receiver)
+{
+    const struct files *files = ctx->files;
+    int err = files->make_directory(files->context, DIRECTORY);
+    if (err != Q_OK) {
+        return err;
+    }
+    (void)files->remove(files->context, PATH_INCOMING); /* Usually not there. */
+    err = files->open(files->context, PATH_INCOMING, true, &receiver->file);
+    if (err != Q_OK) {
+        return err;
+    }
+    rewind_file(receiver);
+    uint8_t header[FILE_HEADER];
+    struct writer w = writer_of(header, sizeof header);
+    write_header(&w, receiver);
+    write_u64(&w, receiver->file_checksum);
+    Q_CHECK(!w.failed && writer_size(&w) == sizeof header);
+    return files->write(files->context, receiver->file, 0, bytes_of(header, sizeof header));
+}
+
+static int receive_begin(struct replica *replica, node_id from, const struct snapshot_chunk *chunk)
+{
+    struct groups *groups = replica->groups;
+    legacy_receive_stop(groups);
+    struct legacy_receiver *receiver = heap_alloc(sizeof *receiver);
+    receiver->replica = replica;
+    receiver->group = replica->group;
+    receiver->from = from;
+    receiver->from_incarnation = links_peer(groups->links, from)->incarnation;
+    receiver->id = chunk->id;
+    receiver->index = chunk->index;
+    receiver->index_term = chunk->index_term;
+    const int err = open_incoming(groups->ctx, receiver);
+    if (err != Q_OK) {
+        receiver_free(groups->ctx, receiver);
+        return err;
+    }
+    groups->snapshots->legacy = receiver;
+    return Q_OK;
+}
+
+static int receive_complete(struct groups *groups)
+{
+    struct legacy_receiver *receiver = groups->snapshots->legacy;
+    const struct files *files = groups->ctx->files;
+    receiver->file_size = receiver->offset;
+    int err = files->sync(files->context, receiver->file);
+    if (err == Q_OK) {
+        err = read_header(groups->ctx, receiver);
+    }
+    if (err == Q_OK) {
+        installation_begin(receiver->replica, receiver->index, receiver->index_term);
+        receiver->phase = RECEIVE_VERIFY;
+    }
+    return err;
+}
+
+static int write_piece(struct node_context *ctx,
+                       struct legacy_receiver *receiver,
+                       struct bytes data,
+                       bool is_last)
+{
+    const struct files *files = ctx->files;
+    receiver->file_checksum = hash_bytes_seeded(data, receiver->file_checksum + is_last);
+    uint8_t header[PIECE_HEADER];
+    struct writer w = writer_of(header, sizeof header);
+    write_u32(&w, (uint32_t)data.size);
+    write_u32(&w, is_last);
+    write_u64(&w, receiver->file_checksum);
+    Q_CHECK(!w.failed && data.size <= FRAME_SIZE_MAX);
+    int err = files->write(files->context, receiver->file, receiver->offset,
+                           bytes_of(header, sizeof header));
+    if (err == Q_OK) {
+        err = files->write(files->context, receiver->file, receiver->offset + sizeof header, data);
+    }
+    receiver->offset += sizeof header + data.size;
+    return err;
+}
+
+static int receive_data(struct groups *groups, const struct snapshot_chunk *chunk)
+{
+    struct legacy_receiver *receiver = groups->snapshots->legacy;
+    /* What is staged is stored once more when it is installed. */
+    if (receiver->group != CLUSTER_GROUP_ROOT &&
+        !disk_space_fits(groups, receiver->offset + 2 * chunk->data.size)) {
+        return Q_ENOSPC;
+    }
+    const uint64_t checksum = hash_bytes_seeded(chunk->data, receiver->checksum);
+    if (checksum != chunk->checksum) {
+        return Q_ECORRUPT;
+    }
+    const int err = write_piece(groups->ctx, receiver, chunk->data, chunk->last);
+    if (err != Q_OK) {
+        return err;
+    }
+    receiver->checksum = checksum;
+    receiver->next_sequence++;
+    return chunk->last ? receive_complete(groups) : Q_OK;
+}
+
+/* Does the stream under way come from this process of that node? */
+static bool is_same_sender(struct groups *groups, node_id from)
+{
+    const struct legacy_receiver *receiver = groups->snapshots->legacy;
+    return receiver != NULL && receiver->from == from &&
+           receiver->from_incarnation == links_peer(groups->links, from)->incarnation;
+}
+
+/* One stream comes in at a time. Another group's goes on until it is installed, or nothing has come
+ * of it for so long that it must have been given up; a sender has one stream at a time to a node,
+ * so that another one of its own says so as well. */
+static bool must_wait(const struct replica *replica, node_id from)
+{
+    struct groups *groups = replica->groups;
+    const struct legacy_receiver *receiver = groups->snapshots->legacy;
+    if (receiver == NULL || receiver->replica == replica) {
+        return groups->snapshots->incoming.at.index > 0 && replica->group != CLUSTER_GROUP_ROOT;
+    }
+    return receiver->phase != RECEIVE_CHUNKS ||
+           (!is_same_sender(groups, from) &&
+            groups->ctx->now_ms < receiver->heard_at_ms + PATIENCE_MS);
+}
+
+void snapshot_receive_chunk(struct replica *replica,
+                            node_id from,
+                            const struct snapshot_chunk *chunk)
+{
+    struct groups *groups = replica->groups;
+    const struct raft *raft = &replica->raft;
+    struct legacy_receiver *receiver = groups->snapshots->legacy;
+    if (chunk->term < raft->hard.term || raft->role == RAFT_LEADER) {
+        send_ack(replica, from, chunk->id, 0, SNAPSHOT_REFUSED);
+        return;
+    }
+    const bool same =
+        is_same_sender(groups, from) && receiver->replica == replica && receiver->id == chunk->id;
+    if (snapshot_is_installing(replica)) {
+        if (same) {
+            send_ack(replica, from, chunk->id, receiver->next_sequence, SNAPSHOT_CONTINUE);
+        }
+        return;
+    }
+    const enum snapshot_need need = snapshot_need_of(replica, chunk->term, chunk->index);
+    if (need == SNAPSHOT_NEED_NONE) {
+        send_ack(replica, from, chunk->id, 0, SNAPSHOT_INSTALLED);
+    }
+    if (need != SNAPSHOT_NEED_NOW) {
+        return;
+    }
+    int err = Q_OK;
+    if (!same) {
+        if (chunk->sequence != 0) {
+            send_ack(replica, from, chunk->id, 0, SNAPSHOT_REFUSED);
+            return;
+        }
+        if (must_wait(replica, from)) {
+            send_ack(replica, from, chunk->id, 0, SNAPSHOT_BUSY);
+            return;
+        }
+        err = receive_begin(replica, from, chunk);
+    }
+    if (err == Q_OK) {
+        groups->snapshots->legacy->heard_at_ms = groups->ctx->now_ms;
+    }
+    /* One snapshot is installed at a time. The sender repeats a chunk that is not taken. */
+    const bool is_early = chunk->last && groups->snapshots->incoming.is_complete;
+    if (err == Q_OK && !is_early && chunk->sequence == groups->snapshots->legacy->next_sequence) {
+        err = receive_data(groups, chunk);
+    }
+    if (err == Q_OK) {
+        const struct snapshot_transfer transfer = transfer_of(groups->snapshots->legacy);
+        /* The sender does not say when it gives up. */
+        transfer_update(groups, &transfer)->expires_at_ms =
+            snapshot_is_installing(replica) ? UINT64_MAX : groups->ctx->now_ms + PATIENCE_MS;
+        send_ack(replica, from, chunk->id, groups->snapshots->legacy->next_sequence,
+                 SNAPSHOT_CONTINUE);
+        return;
+    }
+    give_up(replica, from, chunk->id, chunk->index, err);
+}
+
+/* ---- start ---- */
+
+/* Replaces the state by the staged one, unless that is older or damaged. */
+static int install_all(struct node_context *ctx, struct legacy_receiver *receiver)
+{
+    bool done = false;
+    int err = verify_some(ctx, receiver, UINT64_MAX, &done);
+    if (err == Q_ECORRUPT && snapshot_may_abandon(ctx, receiver->group)) {
+        snapshot_note_damage(receiver->group, PATH_INSTALL, err);
+        return ctx->engine->ops->flush(ctx->engine, true);
+    }
+    bool is_newer = false;
+    err =
+        err != Q_OK ? err : snapshot_prepare_redo(ctx, receiver->group, receiver->index, &is_newer);
+    if (err != Q_OK || !is_newer) {
+        return err;
+    }
+    err = install_begin(ctx, receiver);
+    done = false;
+    while (err == Q_OK && !done) {
+        err = install_some(ctx, receiver, BYTES_PER_TURN, &done);
+    }
+    if (err == Q_OK) {
+        err = write_meta(ctx, receiver);
+    }
+    return err != Q_OK ? err : ctx->engine->ops->flush(ctx->engine, true);
+}
+
+int legacy_recover(struct node_context *ctx)
+{
+    const struct files *files = ctx->files;
+    struct legacy_receiver *receiver = heap_alloc(sizeof *receiver);
+    int err = files->make_directory(files->context, DIRECTORY);
+    if (err == Q_OK) {
+        (void)files->remove(files->context, PATH_INCOMING); /* Never complete. */
+        err = files->open(files->context, PATH_INSTALL, false, &receiver->file);
+        if (err == Q_ENOTFOUND) {
+            receiver_free(ctx, receiver);
+            return Q_OK;
+        }
+    }
+    if (err == Q_OK) {
+        err = files->size(files->context, receiver->file, &receiver->file_size);
+    }
+    if (err == Q_OK) {
+        err = read_header(ctx, receiver);
+    }
+    if (err == Q_OK) {
+        err = install_all(ctx, receiver);
+    }
+    receiver_free(ctx, receiver);
+    if (err != Q_OK) {
+        return err;
+    }
+    (void)files->remove(files->context, PATH_INSTALL);
+    return Q_OK;
+}

@@ -1,0 +1,67 @@
+/* Numbers the chunks of one group's snapshot, and can go back to an earlier chunk.
+ *
+ * Chunks depend only on the snapshot, so lost ones are read again instead of being kept in memory.
+ * Only their first keys are kept: of those in flight, and of those that begin a part which the
+ * receiver has not made durable yet.
+ */
+#ifndef Q_NODE_RAFT_SNAPSHOT_SOURCE_H
+#define Q_NODE_RAFT_SNAPSHOT_SOURCE_H
+
+#include "node/background/bulk_scan.h"
+#include "node/raft/snapshot/chunk_reader.h"
+#include "node/raft/snapshot/message.h"
+
+/* The place before a chunk, or after the last one. */
+struct source_position {
+    struct list link;
+    uint32_t sequence;
+    uint64_t offset;      /* Bytes of the chunks before it, as sent. */
+    uint64_t part_offset; /* The offset at which its part begins. */
+    uint64_t checksum;    /* Of the chunks before it. */
+    /* For the sender: when the chunk before it was sent, and the bytes then in flight. */
+    uint64_t sent_at_ms;
+    uint64_t flight_size;
+    size_t key_size; /* 0 after the last chunk. */
+    uint8_t key[];
+};
+
+struct snapshot_source {
+    const struct node_context *ctx; /* Borrowed. */
+    bool is_legacy;                 /* Chunks are not compressed, and there are no parts. */
+    uint64_t total; /* The expected size. Parts depend on it, so it is set before the first. */
+    struct list positions;      /* Owned, ascending; never empty. */
+    struct list ready;          /* Owned: the chunks from the head on that have been read. */
+    struct source_chunk *taken; /* Owned: the chunk before the head, or NULL. */
+    int err;                    /* Of a read. */
+    struct bulk_scan *scan;     /* Owned. */
+    /* Only a running slice uses these. */
+    struct chunk_reader reader;
+    struct list slice; /* Owned chunks. */
+    size_t slice_count_max;
+};
+
+/* Takes the engine snapshot. */
+void source_init(struct snapshot_source *source,
+                 const struct node_context *ctx,
+                 group_id group,
+                 bool is_legacy);
+void source_deinit(struct snapshot_source *source);
+/* The position of the next chunk. */
+struct source_position *source_head(const struct snapshot_source *source);
+/* NULL if it was not reached, or has been forgotten. */
+struct source_position *source_find(const struct snapshot_source *source, uint32_t sequence);
+bool source_is_at_end(const struct snapshot_source *source);
+/* Requests further chunks, unless enough are ready. */
+void source_read_ahead(struct snapshot_source *source);
+bool source_is_ready(const struct snapshot_source *source);
+/* Takes the next chunk, which is ready. Sets kind, sequence, rows_size, checksum and packed, which
+ * is borrowed until the source changes. */
+void source_next(struct snapshot_source *source, struct snapshot_data *chunk);
+/* Makes that chunk the next one. False if its position is not known. */
+bool source_rewind(struct snapshot_source *source, uint32_t sequence);
+/* Forgets the positions before `acked`, except where a part begins at `durable` or later. */
+void source_forget(struct snapshot_source *source, uint32_t acked, uint32_t durable);
+/* Frees the last chunk, and lets the engine delete the files that it has replaced meanwhile. */
+void source_pause(struct snapshot_source *source);
+
+#endif

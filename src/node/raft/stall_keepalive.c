@@ -1,0 +1,135 @@
+#include "node/raft/stall_keepalive.h"
+
+#include "core/raft/busy.h"
+#include "node/context/context.h"
+#include "node/links/peers.h"
+#include "node/raft/private.h"
+
+/* For so long after a node was busy, the work that has queued up behind it may still be under way.
+ */
+#define AFTERMATH_MS      2000
+#define ANNOUNCE_EVERY_MS 500
+/* The sender still sends its Raft messages, so only requests get more time. */
+#define FLAG_LOOP_RUNS 1
+
+bool node_write_busy(const struct groups *groups, node_id to, struct buf *out)
+{
+    const struct peer *peer = links_peer(groups->links, to);
+    if (peer == NULL || !node_has_version(groups->ctx, CLUSTER_VERSION_2) ||
+        !groups_take_part(groups)) {
+        return false;
+    }
+    links_write_header(groups->links, out, PEER_BUSY, peer->incarnation);
+    return true;
+}
+
+void busy_note_own(struct node_context *ctx)
+{
+    ctx->busy_until_ms = ctx->env->monotonic_ms(ctx->env->context) + AFTERMATH_MS;
+}
+
+void busy_announce(struct groups *groups)
+{
+    struct node_context *ctx = groups->ctx;
+    if (ctx->now_ms < groups->announce_at_ms) {
+        return;
+    }
+    groups->announce_at_ms = ctx->now_ms + ANNOUNCE_EVERY_MS;
+    const bool has_flags = node_has_version(ctx, CLUSTER_VERSION_4);
+    busy_note_own(ctx);
+    for (size_t i = 0; i < links_peer_count(groups->links) && groups_take_part(groups); i++) {
+        const node_id to = links_peer_at(groups->links, i)->id;
+        /* A leader whose messages do not arrive here must not count this node as active. */
+        const bool is_heard = links_silent_ms(groups->links, to) < ctx->options.election_max_ms;
+        const bool may_send = has_flags || (is_heard && node_has_version(ctx, CLUSTER_VERSION_2));
+        struct buf *out = may_send ? links_send_begin(groups->links, to, PEER_BUSY) : NULL;
+        if (out != NULL && has_flags) {
+            buf_append_uint(out, FLAG_LOOP_RUNS, 1);
+        }
+        if (out != NULL) {
+            links_send_end(groups->links, to);
+        }
+    }
+}
+
+bool peer_was_silent_before_busy(const struct groups *groups, const struct peer *peer)
+{
+    return groups->was_busy_before_ms >= peer->heard_at_ms + groups->ctx->options.election_min_ms;
+}
+
+/* Whether the replica follows a leader whose silence this node's long work does not explain. */
+static bool follows_silent_leader(const struct groups *groups, const struct raft *raft)
+{
+    const struct peer *leader =
+        raft->role == RAFT_FOLLOWER ? links_peer(groups->links, raft->leader) : NULL;
+    return leader != NULL && peer_was_silent_before_busy(groups, leader);
+}
+
+/* Its timer may wake a replica at its old deadline; it then finds nothing due. */
+void node_was_busy(struct groups *groups)
+{
+    groups->ctx->now_ms = groups->ctx->env->monotonic_ms(groups->ctx->env->context);
+    busy_note_own(groups->ctx);
+    groups->was_busy_before_ms = groups->was_busy_at_ms;
+    groups->was_busy_at_ms = groups->ctx->now_ms;
+    for (size_t i = 0; i < groups_replica_count(groups); i++) {
+        struct raft *raft = &groups_replica_at(groups, i)->raft;
+        if (follows_silent_leader(groups, raft)) {
+            raft_expect_saves_at(raft, groups->ctx->now_ms);
+        } else {
+            raft_was_busy(raft, groups->ctx->now_ms);
+        }
+    }
+}
+
+void busy_receive(struct groups *groups, node_id from, struct reader *r)
+{
+    struct peer *peer = links_peer(groups->links, from);
+    if (peer != NULL) {
+        peer->busy_until_ms = groups->ctx->now_ms + AFTERMATH_MS;
+    }
+    if (reader_left(r) > 0 && (read_u8(r) & FLAG_LOOP_RUNS) != 0) {
+        return;
+    }
+    for (size_t i = 0; i < groups_replica_count(groups); i++) {
+        raft_peer_is_busy(&groups_replica_at(groups, i)->raft, groups->ctx->now_ms, from);
+    }
+}
+
+bool busy_holds_up_group(const struct groups *groups, group_id group)
+{
+    const struct cluster_shard *shard =
+        groups->ctx->booted ? cluster_map_shard(groups->ctx->view.map, group) : NULL;
+    bool is_held_up = groups->ctx->now_ms < groups->ctx->busy_until_ms;
+    for (size_t i = 0; shard != NULL && i < shard->replicas.count; i++) {
+        const struct peer *peer = links_peer(groups->links, shard->replicas.nodes[i]);
+        is_held_up |= peer != NULL && groups->ctx->now_ms < peer->busy_until_ms;
+    }
+    return is_held_up;
+}
+
+bool busy_holds_up_leader(const struct groups *groups, group_id group)
+{
+    const struct node_context *ctx = groups->ctx;
+    const struct route *route = groups_route(groups, group);
+    if (route == NULL || route->is_leaderless) {
+        return false;
+    }
+    const node_id reported = route->hint != NODE_NONE ? route->hint : route->announced;
+    const node_id leader = route->replica != NULL ? route->replica->raft.leader : reported;
+    if (leader == NODE_NONE) {
+        return false;
+    }
+    const struct peer *peer = links_peer(groups->links, leader);
+    return leader == ctx->self ? ctx->now_ms < ctx->busy_until_ms
+                               : peer != NULL && ctx->now_ms < peer->busy_until_ms;
+}
+
+bool busy_holds_up_any_node(const struct groups *groups)
+{
+    bool is_held_up = groups->ctx->now_ms < groups->ctx->busy_until_ms;
+    for (size_t i = 0; i < links_peer_count(groups->links); i++) {
+        is_held_up |= groups->ctx->now_ms < links_peer_at(groups->links, i)->busy_until_ms;
+    }
+    return is_held_up;
+}

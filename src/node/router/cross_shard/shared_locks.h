@@ -1,0 +1,44 @@
+/* Chooses which keys a transaction locks as shared.
+ *
+ * What a script writes is known only after it has run, so a node predicts it: a key is shared if
+ * the node's recent transactions have only read it. Before DECIDE the prediction is checked against
+ * the write sets. If it was wrong, those shards are locked exclusively and the request runs again.
+ */
+#ifndef Q_NODE_ROUTER_CROSS_SHARD_SHARED_LOCKS_H
+#define Q_NODE_ROUTER_CROSS_SHARD_SHARED_LOCKS_H
+
+#include "db/cross_shard/workspace.h"
+
+#define KEY_USE_COUNT 4096
+
+/* A node's memory of the keys that were only read, by their hashes. Zeroed = empty. */
+struct key_uses {
+    struct key_use {
+        uint16_t tag;
+        int16_t reads; /* Since the last write, which sets it below 0. */
+    } by_hash[KEY_USE_COUNT];
+};
+
+enum sharing { SHARES_NOTHING, SHARES_PREDICTED, SHARES_ALL };
+
+/* Of one transaction. Zeroed at first; the owner frees `keys`. */
+struct shared_keys {
+    struct buf keys; /* Those that were predicted. */
+    enum sharing mode;
+    bool has_mispredicted;
+};
+
+/* An attempt begins with this workspace. */
+void sharing_begin(struct shared_keys *shared, const struct workspace *workspace);
+/* Appends ACQUIRE's bit for each key of a list. */
+void sharing_choose(struct shared_keys *shared,
+                    const struct key_uses *uses,
+                    group_id group,
+                    struct bytes keys,
+                    struct buf *out);
+/* Learns from a complete run. False: it writes shared keys, and their shards were unloaded. */
+bool sharing_confirm(struct shared_keys *shared,
+                     struct key_uses *uses,
+                     struct workspace *workspace);
+
+#endif

@@ -1,0 +1,19 @@
+/* Reads the keys that a reshard is about to delete on a follower, so that applying its OP_CLEAN
+ * entries finds them in the kernel's page cache. The leader has just read them for the copy. */
+#ifndef Q_NODE_ROUTER_DELETE_PREFETCH_H
+#define Q_NODE_ROUTER_DELETE_PREFETCH_H
+
+#include <stdbool.h>
+
+struct clean_ahead;
+struct raft_entry;
+struct replica;
+
+/* Call it when a replica that knows of a reshard has logged entries. */
+void clean_ahead_follow(struct replica *replica);
+/* Whether applying the entry should wait, because it may delete keys that are still being read.
+ * The replica is touched after each slice. Call it only if the replica knows of a reshard. */
+bool clean_ahead_holds(struct replica *replica, const struct raft_entry *entry);
+void clean_ahead_free(struct clean_ahead *ahead);
+
+#endif

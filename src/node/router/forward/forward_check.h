@@ -1,0 +1,57 @@
+/* Finds forwards whose request or answer was lost, and a path to a leader that cannot be reached
+ * directly (docs/decisions/0091-lost-answers.md).
+ *
+ * When a forward stays unanswered, its node asks the peer which forwards it is still working on.
+ * The question follows the forwards and the answer follows their replies, so every other forward is
+ * lost: a read is sent again, and a write is repeated by its id or resolved. A node whose
+ * connection was replaced sends that list unasked. The control channel has its own questions.
+ *
+ * When the question stays unanswered too, it is also sent through other nodes (node/links/relay.h).
+ * The first path that brings an answer carries the requests, until the direct one answers again. A
+ * replica that hears no leader asks the other replicas for the leader's name first.
+ *
+ * Before cluster version 3 only the time limits of this module apply.
+ */
+#ifndef Q_NODE_ROUTER_FORWARD_FORWARD_CHECK_H
+#define Q_NODE_ROUTER_FORWARD_FORWARD_CHECK_H
+
+#include "node/links/channels.h"
+#include "node/router/request/requests.h"
+
+/* The time that a request is allowed for its size: a second for each 2 MiB. At 100 Mbit/s that
+ * covers a forward, and a leader that shares its link between four followers. */
+static inline uint64_t request_transfer_ms(const struct node_request *request)
+{
+    return (uint64_t)request->body_size * 1000 / ((uint64_t)2 * 1024 * 1024);
+}
+
+/* Whether the forward and its reply use the control channel: only direct changes of the map do. */
+static inline bool forward_uses_control(const struct node_context *ctx,
+                                        const struct node_request *request,
+                                        node_id via)
+{
+    return request->request.op == OP_MAP_CHANGE && via == NODE_NONE &&
+           link_channels_are_separate(ctx);
+}
+
+/* Adds request_transfer_ms to the deadline in advance. A caller's own timeout stays. */
+void request_allow_transfer(struct router *router, struct node_request *request);
+
+/* Schedules forward_check_tick, because a request now waits for a leader or a reply. */
+void forward_check_arm(struct router *router);
+/* A request needs another path to the peer than the direct one, or uses one. */
+void forward_check_path(struct router *router, struct peer *peer);
+/* Probes the peer through every other node. Does nothing before cluster version 3. */
+void forward_check_probe_indirectly(struct router *router, node_id id);
+/* When the peer last answered a probe, on any path; 0 = never. */
+uint64_t forward_check_answered_at_ms(const struct peer *peer);
+void forward_check_tick(struct router *router);
+/* This node's connection to the peer is new: replies on the old one may be lost. */
+void forward_check_reconnected(struct router *router, node_id peer);
+/* PEER_FORWARD_CHECK. */
+void forward_check_receive(struct router *router,
+                           node_id from,
+                           const struct peer_header *header,
+                           struct reader *r);
+
+#endif

@@ -1,0 +1,26 @@
+/* The sliding window of ids by which forwarding.c recognises a repeated forward. */
+#ifndef Q_NODE_ROUTER_FORWARD_FORWARD_WINDOW_H
+#define Q_NODE_ROUTER_FORWARD_FORWARD_WINDOW_H
+
+#include "node/router/state.h"
+
+static inline bool bit_is_set(const uint64_t *window, uint64_t id)
+{
+    return (window[id % FORWARD_WINDOW / 64] >> id % 64 & 1) != 0;
+}
+
+static inline void bit_set(uint64_t *window, uint64_t id, bool value)
+{
+    uint64_t *word = &window[id % FORWARD_WINDOW / 64];
+    *word = (*word & ~(UINT64_C(1) << id % 64)) | (uint64_t)value << id % 64;
+}
+
+static inline bool is_in_window(const struct forwards_taken *taken, uint64_t id)
+{
+    return id <= taken->id_max && taken->id_max - id < FORWARD_WINDOW;
+}
+
+/* True the first time an id of the peer's current incarnation is seen. */
+bool forward_is_new(struct forwards_taken *taken, uint64_t id);
+
+#endif

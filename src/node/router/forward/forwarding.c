@@ -1,0 +1,771 @@
+/* Requests sent on to the leader, and requests taken from other nodes.
+ *
+ * A FORWARD is sent once and never repeated. Its id and the receiver's incarnation in the header
+ * let the receiver refuse copies that the network made. A forwarded request is never forwarded
+ * again: a node that is not the leader answers RETRY, and the node the client talks to looks for
+ * the leader.
+ *
+ * A request of a pipeline (node/router/pipeline.h) goes as FORWARD_ORDERED. The leader takes it
+ * only if no later one of its stream has arrived. It takes a write only in the term that the write
+ * names, and only if it has appended the predecessor that the write names. So a write that is
+ * delayed cannot enter the log behind a later one of its connection, under this leader or any
+ * other.
+ *
+ * node/router/forward/forward_check.h notices forwards that get no answer, and
+ * node/router/forward/outcome_lookup.h finds out what became of such a write.
+ */
+#include "base/inline.h"
+#include "base/mark.h"
+#include "base/os/heap.h"
+#include "core/raft/shortcuts.h"
+#include "db/reply.h"
+#include "node/context/context.h"
+#include "node/context/payload.h"
+#include "node/groups/groups.h"
+#include "node/links/peer_message.h"
+#include "node/links/peers.h"
+#include "node/links/pieces.h"
+#include "node/links/relay.h"
+#include "node/raft/log/group_commit.h"
+#include "node/raft/replica.h"
+#include "node/router/blocking/blocking.h"
+#include "node/router/forward/forward_check.h"
+#include "node/router/forward/forward_window.h"
+#include "node/router/forward/large_replies.h"
+#include "node/router/forward/outcome_lookup.h"
+#include "node/router/pipeline_lanes.h"
+#include "node/router/private.h"
+#include "node/router/request/request_body.h"
+#include "node/router/request/requests.h"
+#include "node/router/request/timing.h"
+
+/* The leader gives up a little earlier, so that its answer arrives before the asker's deadline. */
+#define FORWARD_MARGIN_PERCENT 90
+/* How many leader hints a request follows in a row. */
+#define HOPS_MAX 2
+
+/* The size of the fields before the request in a FORWARD_ORDERED. */
+#define FORWARD_HEAD_MAX 35
+
+/* A larger write that the leader would reject for lack of a term is sent without its body. */
+#define TERM_QUERY_BODY_MAX 256
+/* A shorter wait is not reported to the node that asked. */
+#define TIMED_WAIT_MS_MIN 5
+
+/* A flag in the stream number: reads are attached to this write. */
+#define STREAM_HAS_READS 0x80U
+/* Another, of cluster version 4: request_waited_ms follows, as a u16. */
+#define STREAM_HAS_WAITED 0x40U
+
+static enum forward_status done_status(const struct remote_request *remote)
+{
+    const struct token *token = &remote->token;
+    if (remote->base.token == NULL) {
+        return FORWARD_DONE;
+    }
+    const bool is_time = token->exact_count == 1 && token->exact[0].dot.origin == ORIGIN_RAFT &&
+                         token->exact[0].shard == remote->base.group && token->others_count == 0 &&
+                         token->seen == 0 && token->map_version == 0;
+    return is_time ? FORWARD_DONE_TIME : FORWARD_DONE_TOKEN;
+}
+
+static void remote_done(struct node_request *request, struct bytes reply);
+
+bool request_is_remote(const struct node_request *request)
+{
+    return request->done == remote_done;
+}
+
+static struct remote_request *remote_of(struct node_request *request)
+{
+    return LIST_ITEM(request, struct remote_request, base);
+}
+
+/* Begins the request's forward or its reply. End with relay_send_end. */
+static struct buf *begin_message(struct router *router,
+                                 const struct node_request *request,
+                                 node_id to,
+                                 node_id via,
+                                 enum peer_message_type type)
+{
+    return forward_uses_control(router->ctx, request, via)
+               ? links_send_begin_on(router->links, to, type, CHANNEL_CONTROL)
+               : relay_send_begin(router->links, to, via, type);
+}
+
+/* ---- the asking side ---- */
+
+bool route_knows_leader(const struct route *route)
+{
+    return route->replica != NULL && route->replica->raft.leader != NODE_NONE;
+}
+
+raft_term forward_term(const struct router *router, group_id group)
+{
+    const struct route *route = groups_route(router->groups, group);
+    const struct raft *raft = route->replica != NULL ? &route->replica->raft : NULL;
+    /* Only a term that has a leader: no earlier leader can commit anything new then. */
+    const raft_term here = raft != NULL && raft->leader != NODE_NONE ? raft->hard.term : 0;
+    return here > route->router->leader_term ? here : route->router->leader_term;
+}
+
+/* The term with which the local replica would answer that leader's heartbeat; 0 = none. */
+static raft_term term_as_follower(const struct groups *groups, group_id group, node_id leader)
+{
+    const struct replica *replica = groups_replica(groups, group);
+    return replica != NULL && replica_is_running(replica) && replica->raft.leader == leader
+               ? replica->raft.hard.term
+               : 0;
+}
+
+static void write_order(struct router *router,
+                        struct node_request *request,
+                        node_id to,
+                        struct writer *w)
+{
+    const struct node_request *previous = lanes_predecessor(request);
+    const bool is_write = request_is_write(request);
+    /* The leader rejects a write without a term, and replies with its term and shard time. */
+    const bool asks_first =
+        resolver_covers(request) && resolver_lacks_recent_commit(router, request->group);
+    request->order.term = is_write && !asks_first ? forward_term(router, request->group) : 0;
+    request->order.is_chainable = request->order.term != 0;
+    write_u64(w, is_write ? request->order.term
+                          : term_as_follower(router->groups, request->group, to));
+    write_u64(w, is_write && previous != NULL ? previous->id : 0);
+    const uint64_t stream = (request->pipeline->id * 7 + request->group) % FORWARD_STREAMS;
+    const bool has_reads = is_write && attached_reads_add(router, request);
+    const bool has_waited = is_write && request->attempt.sent_ms != 0 &&
+                            node_has_version(router->ctx, CLUSTER_VERSION_4);
+    write_u8(w, (uint8_t)(stream | (has_reads ? STREAM_HAS_READS : 0) |
+                          (has_waited ? STREAM_HAS_WAITED : 0)));
+    if (has_waited) {
+        write_u16(w, request_waited_ms(router->ctx, request));
+    }
+}
+
+/* Whether a forward can be sent to the peer now, and on which path. */
+static bool find_path(struct router *router,
+                      const struct node_request *request,
+                      struct peer *peer,
+                      node_id *out_via)
+{
+    /* A leaderless shard has other replicas to ask. */
+    const bool may_relay = !group_is_leaderless(router->groups, request->group);
+    const node_id via = may_relay ? peer->router->path.via : NODE_NONE;
+    const bool is_open = peer->incarnation != 0 && (via != NODE_NONE || !peer->may_have_restarted);
+    Q_MARK_IF(FORWARD_NOT_SENT, !is_open && peer->may_have_restarted);
+    if (may_relay && (via != NODE_NONE || !is_open || !peer->connected)) {
+        forward_check_path(router, peer);
+    }
+    *out_via = via;
+    return is_open;
+}
+
+Q_NOINLINE bool forward_send(struct router *router, struct node_request *request, node_id to)
+{
+    struct peer *peer = links_peer(router->links, to);
+    node_id via = NODE_NONE;
+    if (peer == NULL || !find_path(router, request, peer, &via) ||
+        request->deadline_ms <= router->ctx->now_ms || !groups_any_takes_part(router->groups)) {
+        return false;
+    }
+    const bool is_ordered = request->pipeline != NULL && request->only_to == NODE_NONE &&
+                            !group_is_leaderless(router->groups, request->group) &&
+                            (request->order.is_queued || request_is_write(request)) &&
+                            node_has_version(router->ctx, CLUSTER_VERSION_2);
+    struct buf *out =
+        begin_message(router, request, to, via, is_ordered ? PEER_FORWARD_ORDERED : PEER_FORWARD);
+    if (out == NULL) {
+        return false;
+    }
+    /* A new id each time: a request may be forwarded again after a RETRY. */
+    request->id = ++router->last_request_id;
+    const uint64_t left = request->deadline_ms - router->ctx->now_ms;
+    const struct bytes body = payload_bytes(request_body_payload(request));
+    const size_t room = FORWARD_HEAD_MAX + body.size;
+    struct writer w = writer_of(buf_reserve(out, room), room);
+    write_u64(&w, request->id);
+    write_u32(&w, (uint32_t)(left * FORWARD_MARGIN_PERCENT / 100));
+    write_u32(&w, request->group);
+    if (is_ordered) {
+        write_order(router, request, to, &w);
+    }
+    const bool only_asks_term = body.size > TERM_QUERY_BODY_MAX && is_ordered &&
+                                request_is_write(request) && request->order.term == 0 &&
+                                node_has_version(router->ctx, CLUSTER_VERSION_4);
+    write_bytes(&w, bytes_of(body.data, only_asks_term ? 0 : body.size));
+    buf_added(out, writer_size(&w));
+    relay_send_end(router->links, to, via);
+    request_wait(request, REQUEST_FORWARDED,
+                 &groups_route(router->groups, request->group)->router->forwarded);
+    request->forwarded_to = to;
+    resolver_note_attempt(router, groups_route(router->groups, request->group), request);
+    request->attempt.via = via;
+    forward_check_arm(router);
+    peer->asked_at_ms = peer->asked_at_ms != 0 ? peer->asked_at_ms : router->ctx->now_ms;
+    hash_link_add(&router->forwarded, &request->id_link, request->id);
+    router->ctx->counters.forwarded_total++;
+    if (request_is_write(request)) {
+        gathering_note_write(router->groups);
+    }
+    return true;
+}
+
+struct node_request *forward_find(struct router *router, uint64_t id)
+{
+    for (struct hash_entry *link = hash_table_chain(&router->forwarded, id); link != NULL;
+         link = link->next) {
+        struct node_request *request = LIST_ITEM(link, struct node_request, id_link);
+        if (request->id == id) {
+            return request;
+        }
+    }
+    return NULL;
+}
+
+/* Handles a RETRY: the request had no effect there. Follows the peer's leader hint if it is useful.
+ * Otherwise the request waits, because this node may not know the new leader yet. */
+static void forward_retried(struct router *router, struct node_request *request, node_id hint)
+{
+    Q_MARK(FORWARD_RETRIED);
+    if (op_has(request->request.op, COMMAND_OF_REPLICA)) {
+        request_retry(router, request); /* Routing refuses it: no other node can answer. */
+        return;
+    }
+    struct route *route = groups_route(router->groups, request->group);
+    const bool is_useful = links_peer(router->links, hint) != NULL;
+    route->hint = is_useful ? hint : NODE_NONE;
+    if (hint != request->forwarded_to) {
+        /* A new leader's outcomes may begin after the last commit that is known here. */
+        route->router->committed_at_ms = 0;
+    }
+    request_unlink_state(router, request);
+    if (lanes_take_back(router, request)) {
+        return;
+    }
+    if (route->is_gone) {
+        request_regroup(router, request); /* Its keyspace has other shards now. */
+        return;
+    }
+    /* The limit stops a loop between two nodes that name each other as leader. */
+    if (is_useful && request->hops < HOPS_MAX) {
+        request->hops++;
+        if (forward_send(router, request, hint)) {
+            Q_MARK(FORWARD_HINTED);
+            return;
+        }
+    }
+    request->hops = 0;
+    request_park(router, request);
+}
+
+/* The leader has rejected the request and sent its term. Retries at once unless that leader is
+ * deposed. */
+static void take_term(struct router *router, struct node_request *request, struct reader *r)
+{
+    const raft_term term = read_u64(r);
+    const bool is_current = term >= forward_term(router, request->group);
+    if (is_current) {
+        groups_route(router->groups, request->group)->router->leader_term = term;
+        resolver_note_committed(router, request->group, read_u64(r));
+    }
+    if (is_current && request_is_write(request) && term > request->order.term) {
+        request->hops = 0; /* Terms only grow: this cannot loop. */
+    }
+    forward_retried(router, request, is_current ? request->forwarded_to : NODE_NONE);
+}
+
+/* Reads the causal token that precedes the reply. Returns false if it is malformed. */
+static bool take_token(struct router *router,
+                       struct node_request *request,
+                       enum forward_status status,
+                       struct reader *r)
+{
+    struct token token = {0};
+    request->version.origin = status == FORWARD_DONE_TOKEN ? read_u32(r) : ORIGIN_RAFT;
+    request->version.hlc = read_u64(r);
+    if (status == FORWARD_DONE_TOKEN) {
+        token_decode(r, &token);
+    } else {
+        token_need(&token, request->group, (struct dot){read_u64(r), ORIGIN_RAFT});
+    }
+    if (r->failed) {
+        return false;
+    }
+    if (request->token != NULL) {
+        token_merge(request->token, &token);
+    }
+    causality_confirmed(router, request, token_raft_time(&token, request->group));
+    return true;
+}
+
+static bool is_past_leaders_deadline(const struct node_context *ctx,
+                                     const struct node_request *request)
+{
+    const uint64_t sent_ms = request->attempt.sent_ms;
+    return ctx->now_ms >= sent_ms + (request->deadline_ms - sent_ms) * FORWARD_MARGIN_PERCENT / 100;
+}
+
+static void take_answer(struct router *router,
+                        struct node_request *request,
+                        enum forward_status status,
+                        struct bytes reply)
+{
+    struct reader r = reader_of(reply);
+    if (status != FORWARD_DONE && !take_token(router, request, status, &r)) {
+        return; /* The request ends at its deadline. */
+    }
+    struct route *route = groups_route(router->groups, request->group);
+    if (!route_knows_leader(route) && !route->is_leaderless && request->only_to == NODE_NONE) {
+        /* A local replica needs no hint: it learns of a new leader sooner. */
+        route->hint = request->forwarded_to;
+    }
+    const struct bytes answer = read_bytes(&r, reader_left(&r));
+    if (request_survives_doubt(request) && reply_outcome_of(answer) == REPLY_OUTCOME_IN_DOUBT &&
+        !is_past_leaders_deadline(router->ctx, request)) {
+        request_unknown(router, request); /* The leader stops, or has lost track of the entry. */
+        return;
+    }
+    if (resolver_covers(request) && request->version.hlc != 0) {
+        resolver_note_committed(router, request->group, request->version.hlc);
+    }
+    if (request_is_write(request) && !route->is_leaderless) {
+        gathering_note_answer(router->groups);
+    }
+    if (answer.size > SMALL_REPLY_MAX) {
+        ledger_take(router->ctx->ledger, METER_REPLY_COPIES * answer.size);
+    }
+    request_finish(router, request, answer);
+}
+
+void forward_reply_receive(struct router *router, node_id from, struct reader *r)
+{
+    links_peer(router->links, from)->asked_at_ms = 0;
+    const uint64_t id = read_u64(r);
+    uint8_t status = read_u8(r);
+    struct request_times times = {0};
+    if (status == FORWARD_HEAVIEST) {
+        times.heaviest = read_u32(r);
+        status = read_u8(r);
+    }
+    if (status == FORWARD_TIMED) {
+        for (size_t i = 0; i < TIME_CAUSE_COUNT; i++) {
+            times.ms[i] = read_u32(r);
+        }
+        status = read_u8(r);
+    }
+    const struct bytes reply = read_bytes(r, reader_left(r));
+    struct node_request *request = forward_find(router, id);
+    if (r->failed || request == NULL || status > FORWARD_HINTED) {
+        Q_MARK_IF(FORWARD_REPLY_LATE, !r->failed && request == NULL);
+        return; /* The reply is malformed, a duplicate, or too late. */
+    }
+    request_times_add(&request->times, &times);
+    if (status == FORWARD_DONE || status == FORWARD_DONE_TOKEN || status == FORWARD_DONE_TIME) {
+        take_answer(router, request, (enum forward_status)status, reply);
+        return;
+    }
+    if (status == FORWARD_HINTED) {
+        router->leaderless->take_hinted_reply(router->leaderless_shards, from, id, reply);
+        return;
+    }
+    if (status == FORWARD_REFUSED) {
+        request_refused_elsewhere(router, request, reply);
+        return;
+    }
+    struct reader rest = reader_of(reply);
+    if (status == FORWARD_OUT_OF_ORDER) {
+        take_term(router, request, &rest);
+        return;
+    }
+    const node_id hint = read_u32(&rest);
+    request->waits_for_script =
+        hint == from && router->ctx->now_ms < links_peer(router->links, from)->busy_until_ms;
+    forward_retried(router, request,
+                    rest.failed || hint == request->forwarded_to ? NODE_NONE : hint);
+}
+
+/* Moves the selected forwards of the route to `out`. They are gathered before anything is done with
+ * them: one that is tried again may be forwarded anew, and would be met a second time. */
+static void gather(const struct router *router,
+                   struct route *route,
+                   forward_filter_fn is_selected,
+                   const void *context,
+                   struct list *out)
+{
+    list_init(out);
+    struct list *link = route->router->forwarded.next;
+    while (link != &route->router->forwarded) {
+        struct node_request *request = LIST_ITEM(link, struct node_request, link);
+        link = link->next;
+        if (is_selected(router, request, context)) {
+            list_remove(&request->link);
+            list_append(out, &request->link);
+        }
+    }
+}
+
+size_t forward_give_up(struct router *router,
+                       struct route *route,
+                       forward_filter_fn is_lost,
+                       const void *context)
+{
+    struct list lost;
+    gather(router, route, is_lost, context, &lost);
+    size_t count = 0;
+    for (; !list_is_empty(&lost); count++) {
+        struct node_request *request = LIST_ITEM(lost.next, struct node_request, link);
+        if (request_is_write(request)) {
+            Q_MARK(FORWARD_LOST_WRITE);
+            request_unknown(router, request);
+        } else {
+            Q_MARK(FORWARD_LOST_READ);
+            request_retry(router, request);
+        }
+    }
+    return count;
+}
+
+static bool went_over(const struct router *router,
+                      const struct node_request *request,
+                      const void *peer)
+{
+    (void)router;
+    const node_id id = *(const node_id *)peer;
+    return request->forwarded_to == id || request->attempt.via == id;
+}
+
+/* A request for one node's own data is not affected by a change of leader. */
+static bool went_to_another(const struct router *router,
+                            const struct node_request *request,
+                            const void *leader)
+{
+    (void)router;
+    return request->forwarded_to != *(const node_id *)leader && request->only_to == NODE_NONE;
+}
+
+void forward_peer_lost(struct router *router, node_id peer)
+{
+    blocking_peer_lost(router, peer);
+    for (size_t i = 0; i < links_peer_count(router->links); i++) {
+        struct peer_path *path = &links_peer_at(router->links, i)->router->path;
+        if (path->via == peer || links_peer_at(router->links, i)->id == peer) {
+            path->via = NODE_NONE;
+            path->works_until_ms = 0;
+        }
+    }
+    for (size_t i = 0; i < groups_route_count(router->groups); i++) {
+        if (groups_route_at(router->groups, i)->hint == peer) {
+            groups_route_at(router->groups, i)->hint = NODE_NONE;
+        }
+        (void)forward_give_up(router, groups_route_at(router->groups, i), went_over, &peer);
+    }
+}
+
+void forward_leader_changed(struct router *router, struct route *route, node_id leader)
+{
+    struct list others;
+    gather(router, route, went_to_another, &leader, &others);
+    const uint64_t patience_ms = router->ctx->now_ms + router->ctx->options.election_max_ms;
+    struct list *link = list_first(&others);
+    while (link != NULL) {
+        struct node_request *request = LIST_ITEM(link, struct node_request, link);
+        if (!request_is_write(request)) {
+            Q_MARK(FORWARD_MOVED_READ);
+            request_retry(router, request);
+        } else if (request->request.request_id.size > 0) {
+            Q_MARK(FORWARD_MOVED_ID);
+            request_unknown(router, request);
+        } else if (request_survives_doubt(request)) {
+            Q_MARK(FORWARD_MOVED_WRITE);
+            request_unknown(router, request);
+        } else {
+            list_remove(link);
+            list_append(&route->router->forwarded, link);
+            if (request->deadline_ms > patience_ms) {
+                /* A leader that handed over still answers what it has in its log; a dead or paused
+                 * one never does, and the client should not wait for it until the end. */
+                request_set_deadline(router, request, patience_ms);
+            }
+        }
+        link = list_first(&others);
+    }
+}
+
+/* ---- the asked side ---- */
+
+/* Only a request that was slow carries its times back. */
+static void append_times(const struct router *router,
+                         const struct request_times *times,
+                         struct buf *out)
+{
+    const uint32_t *ms = times->ms;
+    if ((ms[TIME_EXECUTION] == 0 && times->heaviest == 0 &&
+         ms[TIME_DISK] + ms[TIME_LOCK] + ms[TIME_LEADER] < TIMED_WAIT_MS_MIN) ||
+        !node_has_version(router->ctx, CLUSTER_VERSION_4)) {
+        return;
+    }
+    if (times->heaviest != 0 && node_has_version(router->ctx, CLUSTER_VERSION_5)) {
+        buf_append_uint(out, FORWARD_HEAVIEST, 1);
+        buf_append_uint(out, times->heaviest, 4);
+    }
+    buf_append_uint(out, FORWARD_TIMED, 1);
+    for (size_t i = 0; i < TIME_CAUSE_COUNT; i++) {
+        buf_append_uint(out, ms[i], 4);
+    }
+}
+
+static void send_reply(struct router *router,
+                       const struct remote_request *remote,
+                       enum forward_status status,
+                       struct bytes reply)
+{
+    /* An origin that restarted has nobody waiting. */
+    const struct peer *origin = links_peer(router->links, remote->origin);
+    if (origin == NULL || origin->incarnation != remote->origin_incarnation) {
+        Q_MARK(FORWARD_ORIGIN_GONE);
+        return;
+    }
+    const size_t size = buf_size(&remote->hint) + reply.size;
+    const bool is_large = large_reply_is_needed(router, remote, size);
+    struct buf *out = is_large ? large_reply_begin(router, remote, size)
+                               : begin_message(router, &remote->base, remote->origin, remote->via,
+                                               PEER_FORWARD_REPLY);
+    if (out == NULL) {
+        return;
+    }
+    buf_append_uint(out, remote->origin_id, 8);
+    append_times(router, &remote->base.times, out);
+    if (buf_size(&remote->hint) > 0) {
+        buf_append_uint(out, FORWARD_HINTED, 1);
+        buf_append(out, buf_bytes(&remote->hint));
+    }
+    buf_append_uint(out, (uint64_t)status, 1);
+    if (status == FORWARD_DONE_TOKEN) {
+        uint8_t head[12 + TOKEN_SIZE_MAX];
+        struct writer w = writer_of(head, sizeof head);
+        write_u32(&w, remote->base.version.origin);
+        write_u64(&w, remote->base.version.hlc);
+        token_encode(&remote->token, &w);
+        buf_append(out, bytes_of(head, writer_size(&w)));
+    } else if (status == FORWARD_DONE_TIME) {
+        buf_append_uint(out, remote->base.version.hlc, 8);
+        buf_append_uint(out, remote->token.exact[0].dot.hlc, 8);
+    }
+    buf_append(out, reply);
+    if (!is_large) {
+        relay_send_end(router->links, remote->origin, remote->via);
+    }
+}
+
+static void remote_done(struct node_request *request, struct bytes reply)
+{
+    struct remote_request *remote = remote_of(request);
+    struct router *router = request->owner;
+    struct buf too_big = {0};
+    if (!pieces_fits_frame(router->links, reply.size) &&
+        !large_reply_is_needed(router, remote, reply.size)) {
+        /* Only reads have such replies (WRITE_REPLY_SIZE_MAX). */
+        reply_error(&too_big, "TOOBIG",
+                    "the reply is too large to be passed on by another node; ask for a smaller "
+                    "range, or the leader, or run quorate upgrade finalize");
+        reply = buf_bytes(&too_big);
+    } else if (!large_reply_fits(router, request, remote->origin, reply.size, &too_big)) {
+        reply = buf_bytes(&too_big);
+    }
+    send_reply(router, remote, request->refused ? FORWARD_REFUSED : done_status(remote), reply);
+    struct replica *replica = groups_replica(router->groups, request->group);
+    if (remote->has_reads && replica != NULL) {
+        raft_stop_lingering(&replica->raft, remote->origin);
+        replica_touch(replica);
+    }
+    buf_deinit(&too_big);
+    buf_deinit(&remote->hint);
+    heap_free(remote);
+}
+
+void forward_send_retry(struct router *router, const struct remote_request *remote)
+{
+    const struct replica *replica = groups_replica(router->groups, remote->base.group);
+    uint8_t leader[4];
+    struct writer w = writer_of(leader, sizeof leader);
+    write_u32(&w, replica != NULL ? replica->raft.leader : NODE_NONE);
+    send_reply(router, remote, FORWARD_RETRY, bytes_of(leader, writer_size(&w)));
+}
+
+Q_NOINLINE void forward_reply_retry(struct router *router, struct node_request *request)
+{
+    struct remote_request *remote = remote_of(request);
+    forward_send_retry(router, remote);
+    router_cancel(router, request);
+    heap_free(remote);
+}
+
+bool forward_is_ordered(const struct node_request *request)
+{
+    return request_is_remote(request) && ((const struct remote_request *)request)->is_ordered;
+}
+
+bool forward_confirms_read(const struct replica *replica,
+                           const struct node_request *request,
+                           raft_index *out_index)
+{
+    const struct remote_request *remote = (const struct remote_request *)request;
+    return request_is_remote(request) &&
+           raft_read_confirmed_by(&replica->raft, remote->origin, remote->origin_term, out_index);
+}
+
+void forward_note_chainable(struct router *router, const struct node_request *request)
+{
+    if (forward_is_ordered(request)) {
+        const struct remote_request *remote = (const struct remote_request *)request;
+        bit_set(links_peer(router->links, remote->origin)->router->forwards.chainable,
+                remote->origin_id, true);
+    }
+}
+
+/* The ordering fields of a FORWARD_ORDERED. */
+struct forward_order {
+    raft_term term;
+    uint64_t predecessor; /* Id of the write that must be in the log before it; 0 = none. */
+    uint16_t waited_ms;
+    uint8_t stream;
+};
+
+static bool is_in_order(const struct router *router,
+                        const struct replica *replica,
+                        const struct remote_request *remote,
+                        const struct forward_order *order,
+                        uint64_t sender_map_version)
+{
+    struct forwards_taken *taken = &links_peer(router->links, remote->origin)->router->forwards;
+    uint64_t *id_max = &taken->stream_id_max[order->stream % FORWARD_STREAMS];
+    if (remote->origin_id < *id_max) {
+        return false;
+    }
+    *id_max = remote->origin_id;
+    if (!op_writes(remote->base.request.op)) {
+        return true;
+    }
+    /* Sent before a reshard: its key may have left, been written elsewhere, and come back. */
+    const bool predates_reshard = sender_map_version < handover_job(&replica->machine.handover) &&
+                                  sender_map_version < router->ctx->view.map->version;
+    const bool has_predecessor =
+        order->predecessor == 0 || (is_in_window(taken, order->predecessor) &&
+                                    bit_is_set(taken->chainable, order->predecessor));
+    if (remote->has_reads && !attached_reads_reach(replica, remote->origin)) {
+        return false;
+    }
+    return order->term == replica->raft.hard.term && has_predecessor && !predates_reshard;
+}
+
+static void send_term(struct router *router,
+                      const struct remote_request *remote,
+                      const struct replica *replica)
+{
+    uint8_t answer[16];
+    struct writer w = writer_of(answer, sizeof answer);
+    write_u64(&w, replica->raft.leader != NODE_NONE ? replica->raft.hard.term : 0);
+    write_u64(&w, replica->machine.meta.shard_time);
+    send_reply(router, remote, FORWARD_OUT_OF_ORDER, bytes_of(answer, sizeof answer));
+}
+
+/* An ordered forward without a body asks for the leader's term. */
+static void answer_without_request(struct router *router,
+                                   struct remote_request *remote,
+                                   struct bytes body)
+{
+    const struct replica *replica = groups_replica(router->groups, remote->base.group);
+    if (remote->is_ordered && body.size == 0 && replica != NULL &&
+        replica->raft.role == RAFT_LEADER) {
+        send_term(router, remote, replica);
+    } else {
+        forward_send_retry(router, remote);
+    }
+}
+
+/* Returns false, after replying, if this node cannot take the ordered forward now. */
+static bool admit_ordered(struct router *router,
+                          const struct remote_request *remote,
+                          const struct forward_order *order,
+                          uint64_t sender_map_version)
+{
+    const struct replica *replica = groups_replica(router->groups, remote->base.group);
+    if (replica == NULL ||
+        (replica->raft.role != RAFT_LEADER && op_writes(remote->base.request.op))) {
+        return true; /* Routing sends it back, with the leader's name. */
+    }
+    if (is_in_order(router, replica, remote, order, sender_map_version)) {
+        return true;
+    }
+    send_term(router, remote, replica);
+    return false;
+}
+
+/* The writes that an OP_RESOLVE asks about must not enter the log behind it. */
+static void refuse_earlier_forwards(struct forwards_taken *taken, uint64_t id)
+{
+    for (size_t i = 0; i < FORWARD_STREAMS; i++) {
+        taken->stream_id_max[i] = id > taken->stream_id_max[i] ? id : taken->stream_id_max[i];
+    }
+}
+
+void forward_receive(struct router *router,
+                     node_id from,
+                     const struct peer_header *header,
+                     struct reader *r)
+{
+    const uint64_t id = read_u64(r);
+    const uint32_t timeout_ms = read_u32(r);
+    const group_id group = read_u32(r);
+    struct forward_order order = {0};
+    if (header->type == PEER_FORWARD_ORDERED) {
+        order.term = read_u64(r);
+        order.predecessor = read_u64(r);
+        order.stream = read_u8(r);
+        order.waited_ms = (order.stream & STREAM_HAS_WAITED) != 0 ? read_u16(r) : 0;
+    }
+    const struct bytes body = read_bytes(r, reader_left(r));
+    struct router_peer *peer = links_peer(router->links, from)->router;
+    const bool is_for_map = group == CLUSTER_GROUP_ROOT && header->type == PEER_FORWARD;
+    if (r->failed || header->to_incarnation != router->ctx->identity.incarnation ||
+        !forward_is_new(is_for_map ? &peer->map_forwards : &peer->forwards, id)) {
+        return;
+    }
+    struct remote_request *remote = heap_alloc(sizeof *remote);
+    remote->base.group = group;
+    remote->origin = from;
+    remote->via = header->via;
+    remote->origin_incarnation = header->from_incarnation;
+    remote->origin_id = id;
+    remote->is_ordered = header->type == PEER_FORWARD_ORDERED;
+    remote->has_reads = (order.stream & STREAM_HAS_READS) != 0;
+    remote->origin_term = order.term;
+    remote->waited_ms = order.waited_ms;
+    remote->base.done = remote_done;
+    remote->base.owner = router;
+    remote->base.timeout_ms = timeout_ms > 0 ? timeout_ms : 1;
+    if (groups_route(router->groups, group) == NULL ||
+        request_decode(body, &remote->base.request, router->ctx->args) != Q_OK) {
+        answer_without_request(router, remote, body);
+        heap_free(remote);
+        return;
+    }
+    if (remote->is_ordered && !admit_ordered(router, remote, &order, header->map_version)) {
+        heap_free(remote);
+        return;
+    }
+    if (remote->base.request.op == OP_RESOLVE) {
+        refuse_earlier_forwards(&peer->forwards, id);
+    }
+    if (remote->base.request.token.size > 0) {
+        struct reader token = reader_of(remote->base.request.token);
+        token_decode(&token, &remote->token); /* A malformed token counts as empty. */
+    }
+    if (remote->base.request.token.size > 0 || !group_is_leaderless(router->groups, group)) {
+        remote->base.token = &remote->token;
+    }
+    request_body_copy(&remote->base, body);
+    request_submit(router, &remote->base, group);
+}

@@ -1,0 +1,31 @@
+/* The body of PEER_OUTCOMES (docs/formats/peer-messages.md). Cluster version 3.
+ *
+ *   is answer u8, group u32, and a row for each write:
+ *     question   sequence u64, resolved u64, after u64; in ascending order of sequence
+ *     answer     sequence u64, resolved u64, version u64 (0 = absent), size u32 and the reply
+ */
+#ifndef Q_NODE_ROUTER_FORWARD_OUTCOME_MESSAGE_H
+#define Q_NODE_ROUTER_FORWARD_OUTCOME_MESSAGE_H
+
+#include "base/cursor.h"
+#include "base/os/buf.h"
+#include "node/raft/apply/reply_cache.h"
+
+/* Rows in one message, and writes in one OP_RESOLVE. */
+#define OUTCOME_ROWS_MAX 4096
+
+struct outcome_message {
+    bool is_answer;
+    group_id group;
+    struct outcome_lookup *rows; /* An answer leaves out those of kind OUTCOME_FORGOTTEN. */
+    size_t row_count;
+};
+
+void outcome_message_write(struct buf *out, const struct outcome_message *message);
+/* Consumes the rest of `r`. `rows` has room for OUTCOME_ROWS_MAX; replies borrow from the input.
+ * Returns false if the message is malformed. */
+bool outcome_message_read(struct reader *r,
+                          struct outcome_lookup *rows,
+                          struct outcome_message *out_message);
+
+#endif

@@ -1,0 +1,123 @@
+#include "node/router/gather_memory.h"
+
+#include "db/machine/memory/meter.h"
+#include "node/context/context.h"
+#include "node/router/private.h"
+
+/* Any number of replies may grow to this part of the ledger's room for a command. */
+#define SMALL_PART 64
+
+static struct assembly *assembly_at(struct list *link)
+{
+    return LIST_ITEM(link, struct assembly, link);
+}
+
+static void enlist(struct router *router, struct assembly *assembly)
+{
+    if (assembly->claim == 0) {
+        assembly->claim = ledger_claim_of(CLAIM_GATHERING, ++router->last_request_id);
+        list_append(&router->assemblies, &assembly->link);
+    }
+}
+
+/* The one that may grow, or NULL. */
+static const struct assembly *first_growing(const struct router *router)
+{
+    for (struct list *link = router->assemblies.next; link != &router->assemblies;
+         link = link->next) {
+        if (assembly_at(link)->is_growing) {
+            return assembly_at(link);
+        }
+    }
+    return NULL;
+}
+
+/* The oldest one whose wait is over, or NULL. */
+static struct assembly *first_due(struct router *router)
+{
+    const struct assembly *growing = first_growing(router);
+    for (struct list *link = router->assemblies.next; link != &router->assemblies;
+         link = link->next) {
+        struct assembly *assembly = assembly_at(link);
+        if (assembly->is_waiting && (!assembly->is_growing || assembly == growing) &&
+            !ledger_is_waiting(router->ctx->ledger, assembly->claim)) {
+            return assembly;
+        }
+    }
+    return NULL;
+}
+
+static void resume(struct assembly *assembly)
+{
+    assembly->is_waiting = false;
+    assembly->resume(assembly);
+}
+
+bool assembly_reserve(struct router *router,
+                      struct assembly *assembly,
+                      uint64_t bytes,
+                      uint64_t allocated)
+{
+    if (assembly->is_exempt) {
+        return true;
+    }
+    enlist(router, assembly);
+    assembly->is_waiting = !ledger_reserve(router->ctx->ledger, assembly->claim, bytes, allocated);
+    return !assembly->is_waiting;
+}
+
+enum assembly_verdict assembly_grow(struct router *router,
+                                    struct assembly *assembly,
+                                    uint64_t bytes,
+                                    uint64_t bytes_max)
+{
+    const uint64_t room = ledger_room(router->ctx->ledger, 0);
+    if (assembly->is_exempt || bytes <= room / SMALL_PART) {
+        return ASSEMBLY_GOES_ON;
+    }
+    enlist(router, assembly);
+    assembly->is_growing = true;
+    if (first_growing(router) != assembly) {
+        assembly->is_waiting = true;
+        return ASSEMBLY_QUEUED;
+    }
+    /* It keeps its parts while it waits, so it claims the most that it can need. */
+    return bytes <= room ||
+                   assembly_reserve(router, assembly, bytes_max, bytes / METER_REPLY_COPIES)
+               ? ASSEMBLY_GOES_ON
+               : ASSEMBLY_WAITS;
+}
+
+void assembly_end(struct router *router, struct assembly *assembly)
+{
+    if (assembly->claim != 0) {
+        ledger_release(router->ctx->ledger, assembly->claim);
+        list_remove(&assembly->link);
+        assembly->claim = 0;
+    }
+}
+
+void assemblies_poll(struct router *router)
+{
+    /* An answer may end others, so each search starts over. */
+    for (struct assembly *due = first_due(router); due != NULL; due = first_due(router)) {
+        resume(due);
+    }
+}
+
+bool assemblies_exist(const struct router *router)
+{
+    return !list_is_empty(&router->assemblies);
+}
+
+void assemblies_stop(struct router *router)
+{
+    while (!list_is_empty(&router->assemblies)) {
+        struct assembly *assembly = assembly_at(router->assemblies.next);
+        assembly_end(router, assembly);
+        assembly->is_exempt = true;
+        if (assembly->is_waiting) {
+            resume(assembly);
+        }
+    }
+}

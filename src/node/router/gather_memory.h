@@ -1,0 +1,50 @@
+/* Memory for replies that are assembled from several requests, such as those of KEYS and of an MGET
+ * in parts. They hold memory between turns, so the meter of one command does not cover them.
+ */
+#ifndef Q_NODE_ROUTER_GATHER_MEMORY_H
+#define Q_NODE_ROUTER_GATHER_MEMORY_H
+
+#include "base/list.h"
+#include "base/resources/ledger.h"
+
+struct router;
+
+/* Embedded in the owner of the reply, which zeroes it and sets `resume`. */
+struct assembly {
+    /* Called when a wait is over. The owner then asks again. */
+    void (*resume)(struct assembly *assembly);
+    struct list link;      /* In router->assemblies while `claim` is not 0. */
+    ledger_claim_id claim; /* Its name in the ledger. */
+    bool is_growing;
+    bool is_waiting;
+    bool is_exempt; /* The node is stopping, so nothing waits any more. */
+};
+
+enum assembly_verdict {
+    ASSEMBLY_GOES_ON,
+    ASSEMBLY_WAITS,
+    ASSEMBLY_QUEUED /* It waits behind another one, and must free what it has. */
+};
+
+/* For a reply whose parts have all come, as ledger_reserve. False: it waits. */
+bool assembly_reserve(struct router *router,
+                      struct assembly *assembly,
+                      uint64_t bytes,
+                      uint64_t allocated);
+/* For a reply that would take `bytes` if it ended now, and `bytes_max` at most. Call it after each
+ * part. Beyond a small size, only one such reply grows at a time. */
+enum assembly_verdict assembly_grow(struct router *router,
+                                    struct assembly *assembly,
+                                    uint64_t bytes,
+                                    uint64_t bytes_max);
+/* Releases its place and its claim, if it has any. */
+void assembly_end(struct router *router, struct assembly *assembly);
+
+/* After each tick of the ledger: resumes those that need wait no longer. */
+void assemblies_poll(struct router *router);
+/* Whether the ledger must keep ticking for them. */
+bool assemblies_exist(const struct router *router);
+/* Resumes all that wait. */
+void assemblies_stop(struct router *router);
+
+#endif

@@ -1,0 +1,94 @@
+/* Reads under the leader's lease (core/raft/lease.h): which may use it, and when it is renewed. */
+#include "base/check.h"
+#include "base/inline.h"
+#include "base/mark.h"
+#include "node/context/context.h"
+#include "node/groups/groups.h"
+#include "node/raft/liveness.h"
+#include "node/raft/replica.h"
+#include "node/router/private.h"
+#include "node/router/request/requests.h"
+
+/* Only reads of named keys use a lease. Moves and backups ask a majority, so that a wrong clock
+ * causes no more than a stale read. Scans and polls rely on the delay of a round. */
+static bool may_use_lease(const struct node_request *request)
+{
+    return !op_has(request->request.op, COMMAND_OF_SHARD);
+}
+
+/* Renews the lease only if reads come more often than it expires: a renewal writes to every
+ * disk. */
+Q_NOINLINE static void keep_lease(struct replica *replica, uint64_t now_ms)
+{
+    struct raft *raft = &replica->raft;
+    const uint64_t pause_ms = now_ms - replica->requests->read_at_ms;
+    replica->requests->read_at_ms = now_ms;
+    if (!raft_lease_needs_renewal(raft, now_ms) || replica->is_log_held ||
+        pause_ms >= raft_lease_read_ms(raft->config.lease_ms)) {
+        return;
+    }
+    replica_make_room(replica, 1);
+    replica_wake(replica);
+    raft_lease_renew(raft);
+    replica_sync_payloads(replica);
+    replica_touch(replica);
+}
+
+static void confirm(struct replica *replica, struct node_request *request, raft_index index)
+{
+    replica->ctx->counters.lease_reads_total++;
+    request_make_ready(replica, request, index);
+}
+
+/* Confirms the reads that wait for a ReadIndex round too. If a lease read overtook them, the first
+ * of two pipelined reads could return the newer value. */
+Q_NOINLINE static void confirm_earlier(struct replica *replica, raft_index index)
+{
+    struct list *link = replica->requests->reading.next;
+    while (link != &replica->requests->reading) {
+        struct node_request *request = LIST_ITEM(link, struct node_request, link);
+        link = link->next;
+        if (may_use_lease(request)) {
+            Q_MARK(LEASING_CONFIRMS_EARLIER);
+            confirm(replica, request, index);
+        }
+    }
+}
+
+bool leasing_read(struct router *router, struct replica *replica, struct node_request *request)
+{
+    if (replica->raft.config.lease_ms == 0 || !may_use_lease(request)) {
+        return false;
+    }
+    /* Read the clock again: the process may have been paused since the turn began. */
+    const uint64_t now_ms = router->ctx->env->monotonic_ms(router->ctx->env->context);
+    keep_lease(replica, now_ms);
+    raft_index index = 0;
+    if (!raft_lease_read(&replica->raft, now_ms, &index)) {
+        replica->requests->missed_lease = true;
+        return false;
+    }
+    if (replica->requests->missed_lease) {
+        replica->requests->missed_lease = false;
+        confirm_earlier(replica, index);
+    }
+    const bool is_first = list_is_empty(&replica->requests->ready);
+    confirm(replica, request, index);
+    if (index <= replica->raft.applied_index && is_first && !router_has_read_enough(router)) {
+        list_remove(&request->link);
+        request_read_again(router, replica, request);
+    } else {
+        replica_touch(replica);
+    }
+    return true;
+}
+
+void leasing_turn(struct replica *replica)
+{
+    if (!raft_lease_needs_announcing(&replica->raft) || snapshot_is_installing(replica)) {
+        return;
+    }
+    raft_index index = 0;
+    const int err = replica_change_members(replica, &replica->raft.configuration, &index);
+    Q_CHECK(err == Q_OK);
+}

@@ -1,0 +1,308 @@
+/* Reads of a Raft shard: confirming leadership, waiting for the state, and answering. */
+#include "base/check.h"
+#include "base/inline.h"
+#include "base/mark.h"
+#include "db/machine/prefetch.h"
+#include "node/context/context.h"
+#include "node/context/payload.h"
+#include "node/groups/groups.h"
+#include "node/raft/liveness.h"
+#include "node/raft/replica.h"
+#include "node/router/cross_shard/awaiting.h"
+#include "node/router/private.h"
+#include "node/router/request/timing.h"
+#include "node/router/scripts/scripting.h"
+
+#define SPARE_REPLY_MAX ((size_t)16 * 1024)
+/* The time that reads may take in one turn. READ_REPLIES_MAX limits their size. */
+#define READ_MS_MAX 4
+
+bool request_is_turned_away(struct router *router,
+                            struct replica *replica,
+                            struct node_request *request)
+{
+    if (!replica->fence.is_up) {
+        return false;
+    }
+    if (request->request.level == LEVEL_LOCAL) {
+        Q_MARK(FENCE_READ_REFUSED);
+        request_fail(router, request, "TRYAGAIN",
+                     "the data of this replica were found to differ from the others' and are "
+                     "being replaced; ask another node");
+    } else {
+        request_route(router, request);
+    }
+    return true;
+}
+
+/* Whether the replica answers without a leader's confirmation. */
+static bool is_own_answer(const struct node_request *request)
+{
+    return request->request.level == LEVEL_LOCAL ||
+           (request->request.level == LEVEL_CAUSAL && request->state == REQUEST_SUBMITTED);
+}
+
+Q_NOINLINE static void serve_poll(struct router *router,
+                                  struct replica *replica,
+                                  struct node_request *request)
+{
+    const struct request *asked = &request->request;
+    if (asked->op == OP_AWAIT) {
+        awaiting_read(router, replica, request);
+    } else {
+        (asked->op == OP_CHANGES ? changes_read : acknowledged_read)(router, replica, request,
+                                                                     asked);
+    }
+}
+
+/* `reply` is an empty buffer to build the reply in. */
+static void serve_read(struct router *router,
+                       struct replica *replica,
+                       struct node_request *request,
+                       struct buf *reply)
+{
+    if (request_is_turned_away(router, replica, request) ||
+        elsewhere_delays_scan(router, replica, request) ||
+        fetching_follows(router, replica, request)) {
+        return;
+    }
+    if (!is_own_answer(request)) {
+        causality_confirmed(router, request, replica->machine.meta.shard_time);
+    }
+    /* An unconfirmed read expires keys by shard time alone. A confirmed one reads the clock once,
+     * so that it need not wait for keys that expire while it waits. */
+    if (!is_own_answer(request) && request->read_now_ms == 0) {
+        request->read_now_ms = expiring_clock_ms(router, replica);
+    }
+    const struct request *asked = &request->request;
+    if (op_has(asked->op, COMMAND_POLLS)) {
+        serve_poll(router, replica, request);
+        return;
+    }
+    if (op_has(asked->op, COMMAND_MAY_HAVE_SCRIPT)) {
+        scripting_read(router, replica, request, asked);
+        return;
+    }
+    if (op_has(asked->op, COMMAND_COUNTS)) {
+        if (machine_admits(&replica->machine, asked, reply)) {
+            counting_start(router, replica, request);
+        } else {
+            request_finish(router, request, buf_bytes(reply));
+        }
+        return;
+    }
+    uint64_t due_ms = 0;
+    fetching_begin_read(router, request);
+    replica->machine.placed = (struct placed_key){asked->args[0], request->key_place};
+    /* The machine does not count the rows of a scan. */
+    router->timing.work_before =
+        machine_work(&replica->machine) - (asked->op == OP_SCAN ? TIMED_WORK_MIN : 0);
+    replica->machine.meter.claim = ledger_claim_of(CLAIM_READ, request->id);
+    const int read_err =
+        machine_read_at(&replica->machine, asked, request->read_now_ms, reply, &due_ms);
+    replica->machine.meter.claim = 0;
+    replica->machine.placed = (struct placed_key){0};
+    request->version = (struct dot){replica->machine.met_hlc, ORIGIN_RAFT};
+    router->read_bytes += buf_size(reply);
+    timing_end_command(router, &replica->machine, request, buf_size(reply));
+    if (!fetching_end_read(router, replica, request) &&
+        (router->ctx->ledger->claim_count == 0 ||
+         !fetching_awaits_memory(router, replica, request, read_err)) &&
+        (read_err != Q_OK || !expiring_wait(replica, request, due_ms))) {
+        request_finish(router, request, buf_bytes(reply));
+    }
+    node_judge_read(router->ctx, read_err);
+}
+
+/* Reads that are served one after the other share a buffer and their readings of the clock. */
+struct read_batch {
+    struct buf reply;   /* Not the router's: a reply's callback may start another batch. */
+    uint64_t origin_ms; /* When router->read_ms would have been 0. */
+};
+
+static struct read_batch begin_batch(struct router *router)
+{
+    const uint64_t now_ms = router->ctx->env->monotonic_ms(router->ctx->env->context);
+    return (struct read_batch){buf_take_spare(&router->spare_reply), now_ms - router->read_ms};
+}
+
+static void serve_in_batch(struct router *router,
+                           struct replica *replica,
+                           struct node_request *request,
+                           struct read_batch *batch)
+{
+    buf_clear(&batch->reply);
+    router->timing.began_ms = batch->origin_ms + router->read_ms;
+    serve_read(router, replica, request, &batch->reply);
+    router->read_ms = router->ctx->env->monotonic_ms(router->ctx->env->context) - batch->origin_ms;
+}
+
+static void end_batch(struct router *router, struct read_batch *batch)
+{
+    buf_leave_spare(&batch->reply, &router->spare_reply, SPARE_REPLY_MAX);
+}
+
+Q_NOINLINE Q_FLATTEN void request_read_again(struct router *router,
+                                             struct replica *replica,
+                                             struct node_request *request)
+{
+    struct read_batch batch = begin_batch(router);
+    serve_in_batch(router, replica, request, &batch);
+    end_batch(router, &batch);
+}
+
+Q_NOINLINE void request_read_local(struct router *router,
+                                   struct replica *replica,
+                                   struct node_request *request)
+{
+    const uint64_t age = replica_age_ms(replica);
+    const uint64_t limit = request->request.max_stale_ms;
+    Q_MARK_IF(REPLICA_NEVER_FRESH, age == UINT64_MAX);
+    if (snapshot_is_installing(replica)) {
+        Q_MARK(REQUEST_LOCAL_INSTALLING);
+        request_fail(router, request, "TRYAGAIN", "this replica is installing a snapshot");
+    } else if (limit > 0 && age > limit && replica->raft.quiet) {
+        /* A quiet group sends no heartbeats, so the replica does not know its age. A read through
+         * the leader refreshes that on all replicas. */
+        Q_MARK(REQUEST_LOCAL_IN_QUIET);
+        request_route(router, request);
+    } else if (limit > 0 && age > limit) {
+        Q_MARK(REQUEST_LOCAL_TOO_OLD);
+        request_fail(router, request, "TRYAGAIN",
+                     "local data may be older than MAXSTALE %llu ms; ask another node, raise "
+                     "MAXSTALE or use LEVEL linearizable",
+                     (unsigned long long)limit);
+    } else if (router->read_ms > READ_MS_MAX) {
+        request_make_ready(replica, request, request->index); /* For the next turn. */
+        replica_touch(replica);
+    } else {
+        Q_MARK_IF(REQUEST_LOCAL_ON_FOLLOWER, replica->raft.role != RAFT_LEADER);
+        request_read_again(router, replica, request);
+    }
+}
+
+void request_make_ready(struct replica *replica, struct node_request *request, raft_index index)
+{
+    request->index = index;
+    request_wait(request, REQUEST_READY, &replica->requests->ready);
+}
+
+static void confirm(struct replica *replica, struct node_request *request, raft_index index)
+{
+    replica->ctx->counters.read_index_reads_total++;
+    request_make_ready(replica, request, index);
+}
+
+void request_start_read(struct router *router,
+                        struct replica *replica,
+                        struct node_request *request)
+{
+    request->read_now_ms = 0;
+    if (leasing_read(router, replica, request)) {
+        return;
+    }
+    raft_index index = 0;
+    /* A local read comes here so that a round tells the replicas their age. */
+    if (request->request.level != LEVEL_LOCAL && forward_confirms_read(replica, request, &index)) {
+        Q_MARK(READ_CONFIRMED_BY_ORIGIN);
+        confirm(replica, request, index);
+        replica_touch(replica);
+        return;
+    }
+    replica_wake(replica);
+    const int err = raft_read_index(&replica->raft, &request->read_context);
+    if (err != Q_OK) {
+        request_park(router, request);
+        return;
+    }
+    replica_touch(replica);
+    request_wait(request, REQUEST_READING, &replica->requests->reading);
+}
+
+size_t router_reads_waiting(const struct router *router, group_id group, uint64_t context)
+{
+    const struct replica *replica = groups_replica(router->groups, group);
+    Q_CHECK(replica != NULL);
+    size_t count = 0;
+    for (struct list *link = replica->requests->reading.next; link != &replica->requests->reading;
+         link = link->next) {
+        count += request_at(link)->read_context <= context;
+    }
+    return count;
+}
+
+void requests_reads_confirmed(struct router *router,
+                              struct replica *replica,
+                              uint64_t context,
+                              raft_index index)
+{
+    struct list *link = list_first(&replica->requests->reading);
+    while (link != NULL && request_at(link)->read_context <= context) {
+        confirm(replica, request_at(link), index);
+        link = list_first(&replica->requests->reading);
+    }
+    requests_serve_ready(router, replica);
+}
+
+bool router_has_read_enough(const struct router *router)
+{
+    return router->read_bytes > READ_REPLIES_MAX || router->read_ms > READ_MS_MAX;
+}
+
+/* Prefetches the keys of the next ready reads, and returns their number. */
+static size_t prepare_reads(struct router *router, struct replica *replica)
+{
+    const uint64_t now_ms = expiring_clock_ms(router, replica);
+    struct node_request *reads[PREFETCH_REQUESTS_MAX];
+    struct placed_key keys[PREFETCH_REQUESTS_MAX];
+    size_t count = 0;
+    for (struct list *link = replica->requests->ready.next;
+         link != &replica->requests->ready && count < PREFETCH_REQUESTS_MAX &&
+         request_at(link)->index <= replica->raft.applied_index;
+         link = link->next) {
+        struct node_request *request = request_at(link);
+        const bool has_key = key_spec_has_keys(&op_infos[request->request.op].keys);
+        reads[count] = request;
+        keys[count++] =
+            (struct placed_key){.key = has_key ? request->request.args[0] : bytes_of(NULL, 0)};
+        if (!is_own_answer(request) && request->read_now_ms == 0) {
+            request->read_now_ms = now_ms;
+        }
+    }
+    machine_prefetch(&replica->machine, keys, count);
+    for (size_t i = 0; i < count; i++) {
+        reads[i]->key_place = keys[i].place;
+    }
+    return count;
+}
+
+Q_NOINLINE Q_FLATTEN void requests_serve_ready(struct router *router, struct replica *replica)
+{
+    size_t prepared = 0;
+    struct list *link = list_first(&replica->requests->ready);
+    Q_MARK_IF(REQUEST_READ_WAITS_FOR_APPLY,
+              link != NULL && request_at(link)->index > replica->raft.applied_index);
+    if (link == NULL) {
+        return;
+    }
+    struct read_batch batch = begin_batch(router);
+    while (link != NULL && request_at(link)->index <= replica->raft.applied_index) {
+        if (router_has_read_enough(router)) {
+            replica_touch(replica); /* The rest next turn: a later state is as good. */
+            break;
+        }
+        prepared = (prepared > 0 ? prepared : prepare_reads(router, replica)) - 1;
+        list_remove(link);
+        serve_in_batch(router, replica, request_at(link), &batch);
+        link = list_first(&replica->requests->ready);
+    }
+    end_batch(router, &batch);
+}
+
+void requests_go_on_reading(struct router *router, struct replica *replica)
+{
+    /* No reads while a snapshot is installed; requests_jumped resumes them. */
+    if (!list_is_empty(&replica->requests->ready) && !snapshot_is_installing(replica)) {
+        requests_serve_ready(router, replica);
+    }
+}

@@ -1,0 +1,153 @@
+/* Shard time while nobody writes: ticks of a leader, and reads that wait for one.
+ *
+ * Keys are gone by shard time, which only log entries move (machine/expiry.c). When the leader's
+ * clock has passed the time of a key and no entry under way will say so, the leader proposes one
+ * that does nothing else. Reads never hide a key by the clock alone: what one leader hides another
+ * would show again.
+ */
+#include "base/mark.h"
+#include "core/hlc/hlc.h"
+#include "db/cross_shard/locks.h"
+#include "node/context/context.h"
+#include "node/groups/groups.h"
+#include "node/links/cluster_clock.h"
+#include "node/raft/apply/shard_clock.h"
+#include "node/raft/replica.h"
+#include "node/router/private.h"
+#include "node/router/request/requests.h"
+
+#define TICK_EVERY_MS 100
+
+uint64_t expiring_clock_ms(const struct router *router, const struct replica *replica)
+{
+    /* The clock never falls behind a known timestamp, even if cluster time does. */
+    const uint64_t now_ms =
+        cluster_clock_is_settled(router->links) ? cluster_clock_now(router->links) : 0;
+    const uint64_t seen_ms = shard_time_at(&replica->machine.time, replica->clock.last);
+    return now_ms > seen_ms ? now_ms : seen_ms;
+}
+
+/* Whether this replica leads, has applied what its predecessors left, and has keys that expire. */
+static bool may_tick(const struct replica *replica)
+{
+    const struct raft *raft = &replica->raft;
+    return replica->machine.meta.expiring_count > 0 && raft->role == RAFT_LEADER &&
+           raft->applied_index >= raft->term_start_index && raft->transfer_target == NODE_NONE &&
+           !snapshot_is_installing(replica);
+}
+
+/* When the next key expires, avoiding needless engine reads. UINT64_MAX if a pending entry will
+ * advance shard time far enough. */
+static uint64_t next_due_ms(struct replica *replica, uint64_t clock_ms)
+{
+    const struct raft *raft = &replica->raft;
+    uint64_t due_ms = replica->machine.meta.expiring_from_ms;
+    if (due_ms > clock_ms) {
+        return due_ms;
+    }
+    if (raft->log.last_index > raft->applied_index &&
+        shard_time_at(&replica->machine.time, raft->last_hlc) >= due_ms) {
+        return UINT64_MAX; /* Checked again when that entry is applied. */
+    }
+    const int err = machine_next_expiry(&replica->machine, &due_ms);
+    node_judge_read(replica->ctx, err);
+    return err == Q_OK ? due_ms : UINT64_MAX;
+}
+
+void expiring_turn(struct router *router, struct replica *replica)
+{
+    shard_clock_turn(replica);
+    if (!may_tick(replica) || router->ctx->now_ms < replica->requests->tick_at_ms) {
+        return;
+    }
+    const uint64_t clock_ms = expiring_clock_ms(router, replica);
+    if (next_due_ms(replica, clock_ms) <= clock_ms) {
+        replica->requests->tick_at_ms = router->ctx->now_ms + TICK_EVERY_MS;
+        Q_MARK(EXPIRING_TICK);
+        /* A failed proposal is repeated at the next check. */
+        (void)shard_clock_propose(replica, &(struct request){.op = OP_TICK});
+    }
+}
+
+static uint64_t tick_deadline(struct router *router, struct replica *replica)
+{
+    if (!may_tick(replica)) {
+        return UINT64_MAX;
+    }
+    const uint64_t now_ms = router->ctx->now_ms;
+    const uint64_t clock_ms = expiring_clock_ms(router, replica);
+    const uint64_t due_ms = next_due_ms(replica, clock_ms);
+    if (due_ms > clock_ms) {
+        return due_ms - clock_ms < UINT64_MAX - now_ms ? now_ms + (due_ms - clock_ms) : UINT64_MAX;
+    }
+    return replica->requests->tick_at_ms > now_ms ? replica->requests->tick_at_ms : now_ms;
+}
+
+uint64_t expiring_deadline(struct router *router, struct replica *replica)
+{
+    const uint64_t tick_ms = tick_deadline(router, replica);
+    const uint64_t rewind_ms = shard_clock_deadline(replica);
+    return tick_ms < rewind_ms ? tick_ms : rewind_ms;
+}
+
+bool expiring_wait(struct replica *replica, struct node_request *request, uint64_t due_ms)
+{
+    /* Only a leader can advance shard time. */
+    if (due_ms == 0 || replica->raft.role != RAFT_LEADER) {
+        return false;
+    }
+    Q_MARK(EXPIRING_READ_WAITS);
+    /* The read must not wait longer if the wall clock is set back. */
+    hlc_observe(&replica->clock, shard_time_stamp(&replica->machine.time, due_ms));
+    request->due_ms = due_ms;
+    request_wait(request, REQUEST_DUE, &replica->requests->due_reads);
+    replica_touch(replica);
+    return true;
+}
+
+/* Whether a DUE read can go on. Its due time may never be reached, because entries with earlier
+ * timestamps may have removed the keys that were due. */
+static bool has_waited_enough(struct replica *replica, const struct node_request *request)
+{
+    if (request->request.op == OP_AWAIT) {
+        return locks_can_answer(&replica->machine, &request->request);
+    }
+    if (machine_ms(&replica->machine) >= request->due_ms) {
+        return true;
+    }
+    uint64_t next_ms = 0;
+    /* The read meets an error of the engine again, and reports it. */
+    return machine_next_expiry(&replica->machine, &next_ms) != Q_OK || next_ms > request->due_ms;
+}
+
+void expiring_applied(struct router *router, struct replica *replica)
+{
+    shard_clock_applied(replica);
+    if (list_is_empty(&replica->requests->due_reads)) {
+        return;
+    }
+    /* Detach the list first: a read that must wait again is appended to it. */
+    struct list moved;
+    list_init(&moved);
+    struct list *link = list_first(&replica->requests->due_reads);
+    while (link != NULL) {
+        list_remove(link);
+        list_append(&moved, link);
+        link = list_first(&replica->requests->due_reads);
+    }
+    const uint64_t clock_ms = expiring_clock_ms(router, replica);
+    link = list_first(&moved);
+    while (link != NULL) {
+        struct node_request *request = request_at(link);
+        list_remove(link);
+        /* After a rewind, the time that the read began with would move the shard ahead again. */
+        const bool is_rewound = request->read_now_ms > clock_ms;
+        request->read_now_ms = is_rewound ? 0 : request->read_now_ms;
+        if (is_rewound || has_waited_enough(replica, request)) {
+            request_read_again(router, replica, request);
+        } else {
+            list_append(&replica->requests->due_reads, link);
+        }
+        link = list_first(&moved);
+    }
+}

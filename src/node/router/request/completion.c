@@ -1,0 +1,224 @@
+/* How a request ends: answered, refused, or in doubt; and what is tried once more instead.
+ *
+ * "Refused" promises that nothing was done and nothing will be. Where an earlier attempt may still
+ * take effect it would be a lie, and the answer is "outcome unknown".
+ */
+#include "base/check.h"
+#include "base/inline.h"
+#include "base/mark.h"
+#include "base/os/heap.h"
+#include "db/reply.h"
+#include "node/context/context.h"
+#include "node/context/payload.h"
+#include "node/router/blocking/blocking.h"
+#include "node/router/cross_shard/adapter.h"
+#include "node/router/forward/outcome_lookup.h"
+#include "node/router/pipeline_lanes.h"
+#include "node/router/private.h"
+#include "node/router/request/request_body.h"
+#include "node/router/request/requests.h"
+#include "node/router/request/timing.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+void request_unlink_state(struct router *router, struct node_request *request)
+{
+    timing_leave_state(router, request);
+    if (request->state == REQUEST_PARKED) {
+        request->waits_for_script = false;
+        Q_CHECK(router->parked_count > 0);
+        router->parked_count--;
+    }
+    request_move(request, REQUEST_SUBMITTED);
+    list_remove(&request->link);
+    hash_link_remove(&request->id_link);
+}
+
+static void uncount(struct router *router, const struct node_request *request)
+{
+    Q_CHECK(router->request_count > 0 && router->request_bytes >= request->body_size);
+    router->request_bytes -= request->body_size;
+    router->request_count--;
+    router->poll_count -= op_has(request->request.op, COMMAND_POLLS);
+    if (router->large_request == request) {
+        router->large_request = NULL;
+    }
+}
+
+void request_unlink(struct router *router, struct node_request *request)
+{
+    counting_stop(request);
+    if (request->round != NULL) {
+        router->leaderless->drop(request);
+    }
+    request_unlink_state(router, request);
+    list_remove(&request->deadline_link);
+    uncount(router, request);
+    request_body_release(request);
+    request_move(request, REQUEST_DONE);
+}
+
+void request_enter_transaction(struct router *router,
+                               struct node_request *request,
+                               struct member *member)
+{
+    request_unlink_state(router, request);
+    request_move(request, REQUEST_TRANSACTING);
+    request->member = member;
+    list_remove(&request->deadline_link);
+    uncount(router, request);
+}
+
+void request_leave_transaction(struct router *router, struct node_request *request)
+{
+    Q_CHECK(request->payload != NULL && !op_has(request->request.op, COMMAND_POLLS));
+    request_move(request, REQUEST_HELD);
+    request_set_deadline(router, request, request->deadline_ms);
+    router->request_bytes += request->body_size;
+    router->request_count++;
+}
+
+Q_NOINLINE Q_FLATTEN void request_finish(struct router *router,
+                                         struct node_request *request,
+                                         struct bytes reply)
+{
+    Q_CHECK(request->state != REQUEST_DONE);
+    const enum reply_outcome outcome = reply_outcome_of(reply);
+    struct reply_elsewhere elsewhere;
+    if (outcome == REPLY_OUTCOME_ELSEWHERE && !request_is_remote(request) &&
+        reply_is_elsewhere(reply, &elsewhere)) {
+        request_elsewhere(router, request, &elsewhere);
+        return;
+    }
+    /* The state machine refused an id that is too old to be known: it did nothing now, but cannot
+     * say what became of an earlier attempt. */
+    if (request->maybe_executed && outcome == REPLY_OUTCOME_ID_EXPIRED) {
+        Q_MARK(REQUEST_FORGOTTEN_AFTER_DOUBT);
+        request->maybe_executed = false;
+        request_say_unknown(router, request);
+        return;
+    }
+    if (!lanes_accept_reply(router, request, outcome)) {
+        return;
+    }
+    if (request->token != NULL && request->state != REQUEST_FORWARDED) {
+        causality_show(router, request);
+    }
+    request_unlink(router, request);
+    lanes_leave(router, request);
+    request->done(request, reply);
+}
+
+void request_fail(struct router *router,
+                  struct node_request *request,
+                  const char *prefix,
+                  const char *format,
+                  ...)
+{
+    char text[512];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    struct buf reply = {0};
+    reply_error(&reply, prefix, "%s", text);
+    request_finish(router, request, buf_bytes(&reply));
+    buf_deinit(&reply);
+}
+
+Q_NOINLINE void request_say_unknown(struct router *router, struct node_request *request)
+{
+    Q_MARK(REQUEST_IN_DOUBT);
+    if (request->index > 0) {
+        request_fail(router, request, "OUTCOMEUNKNOWN",
+                     "%u.%llu.%llu the write may or may not take effect", request->group,
+                     (unsigned long long)request->term, (unsigned long long)request->index);
+    } else {
+        request_fail(router, request, "OUTCOMEUNKNOWN",
+                     "- the write was sent to the leader and may or may not take effect");
+    }
+}
+
+/* After an attempt in doubt, a refusal would wrongly promise that the write had no effect. */
+Q_NOINLINE void request_refuse(struct router *router,
+                               struct node_request *request,
+                               const char *prefix,
+                               const char *text)
+{
+    if (request->maybe_executed || request->state == REQUEST_RESOLVING) {
+        Q_MARK(REQUEST_REFUSED_AFTER_DOUBT);
+        request_say_unknown(router, request);
+        return;
+    }
+    request->refused = true;
+    lanes_release_reads(router, request);
+    request_fail(router, request, prefix, "%s", text);
+}
+
+void request_refused_elsewhere(struct router *router,
+                               struct node_request *request,
+                               struct bytes reply)
+{
+    if (request->maybe_executed) {
+        request_say_unknown(router, request);
+    } else {
+        Q_MARK(FORWARD_REFUSED);
+        request->refused = request_is_write(request);
+        lanes_release_reads(router, request);
+        request_finish(router, request, reply);
+    }
+}
+
+bool request_survives_doubt(const struct node_request *request)
+{
+    return request_is_write(request) && !request_is_remote(request) &&
+           (request->request.request_id.size > 0 || resolver_covers(request) ||
+            op_has(request->request.op, COMMAND_REPEATABLE));
+}
+
+void request_unknown(struct router *router, struct node_request *request)
+{
+    Q_CHECK(request_is_write(request));
+    timing_charge(router, request, TIME_LEADER);
+    /* With an idempotency id a second try cannot do it twice. */
+    if (request->request.request_id.size > 0 && !request_is_remote(request)) {
+        Q_MARK(REQUEST_SECOND_TRY);
+        request->maybe_executed = true;
+        request_unlink_state(router, request);
+        request_route(router, request);
+    } else if (resolver_covers(request)) {
+        resolver_begin(router, request);
+    } else if (op_has(request->request.op, COMMAND_REPEATABLE)) {
+        request_retry(router, request);
+    } else {
+        request_say_unknown(router, request);
+    }
+}
+
+void request_retry(struct router *router, struct node_request *request)
+{
+    timing_charge(router, request, TIME_LEADER);
+    request_unlink_state(router, request);
+    if (request_is_remote(request)) {
+        forward_reply_retry(router, request);
+        return;
+    }
+    request->index = 0;
+    request_route(router, request);
+}
+
+Q_NOINLINE void router_cancel(struct router *router, struct node_request *request)
+{
+    if (request->state == REQUEST_BLOCKED) {
+        blocking_cancel(router, request);
+    } else if (request->state == REQUEST_TRANSACTING) {
+        cross_shard_cancel(router->cross_shard, request);
+    } else if (request->state == REQUEST_SCATTERED) {
+        request_move(request, REQUEST_DONE);
+        request->cancel_parts(request->parts, request);
+    } else if (request->state != REQUEST_DONE && request->state != REQUEST_NEW) {
+        request_unlink(router, request);
+    }
+    lanes_leave(router, request);
+}

@@ -1,0 +1,199 @@
+/* The router's interface to the other parts of the node. An "unlisted" request is in the list of
+ * deadlines, but in no state's list. */
+#ifndef Q_NODE_ROUTER_REQUEST_REQUESTS_H
+#define Q_NODE_ROUTER_REQUEST_REQUESTS_H
+
+#include "node/links/peer_message.h"
+#include "node/raft/replica.h"
+#include "node/router/router.h"
+
+/* Requests beyond options.parked_max that a node takes if they release a transaction's locks. */
+#define RELEASES_RESERVE 8
+
+/* state.c */
+struct router *router_new(struct node_context *ctx, struct links *links, struct groups *groups);
+/* After requests_stop, and after the replicas have gone. */
+void router_free(struct router *router);
+/* Allocate and free this part's state of a peer. */
+void router_peer_added(struct peer *peer);
+void router_peer_freed(struct peer *peer);
+/* Forgets which forwards the peer's earlier process has sent. */
+void router_peer_restarted(struct peer *peer);
+/* Allocate and free the router's state of a shard, and of a Raft replica. */
+void router_route_added(struct route *route);
+void router_route_freed(struct route *route);
+void router_replica_added(struct replica *replica);
+void router_replica_freed(struct replica *replica);
+
+/* requests.c */
+/* Resets the turn's read budget, and starts the requests that pipelines have released. */
+void requests_begin_turn(struct router *router);
+/* The requests in flight. */
+struct request_load {
+    size_t count;
+    size_t poll_count; /* Long polls among them. */
+    size_t bytes;
+    size_t large_bytes;    /* Of those, the one large request that their limit leaves out. */
+    uint64_t served_total; /* All that were ever submitted for clients' data. */
+};
+struct request_load requests_load(const struct router *router);
+/* Submits a request to one existing group, without the checks of router_submit. */
+void request_submit(struct router *router, struct node_request *request, group_id group);
+/* Also moves the request to its place in `deadlines`. */
+void request_set_deadline(struct router *router,
+                          struct node_request *request,
+                          uint64_t deadline_ms);
+
+/* routing.c */
+/* Routes an unlisted request again. */
+void request_route(struct router *router, struct node_request *request);
+/* Makes an unlisted request wait for a leader. */
+void request_park(struct router *router, struct node_request *request);
+/* The group has left the map, by a reshard or with its keyspace; its replica is gone already. Its
+ * requests go to their new groups. False while writes wait for their outcome: the route must stay.
+ */
+bool requests_group_gone(struct router *router, group_id group);
+
+/* raft_events.c */
+/* Matches an applied entry with its request. The reply is at `reply_start` in
+ * replica_batch_replies. */
+void requests_applied(struct router *router,
+                      struct replica *replica,
+                      raft_index index,
+                      raft_term term,
+                      size_t reply_start);
+/* The replica is about to apply an entry, or to serve a read that is attached to it. */
+void requests_entry_due(struct router *router, const struct replica *replica);
+/* Counts a slice of that entry as its request's execution. */
+void requests_entry_suspended(struct router *router, struct replica *replica, raft_index index);
+/* Delivers the replies of a batch that has been written to the storage engine. */
+void requests_deliver(struct router *router, struct replica *replica);
+/* Reroutes unconfirmed reads and parked requests after a change of leadership. */
+void requests_role_changed(struct router *router, struct replica *replica);
+/* Reroutes or refuses the reads of a replica that has been fenced. */
+void requests_fenced(struct router *router, struct replica *replica);
+/* A snapshot at `index` has been installed: the proposals up to there are in doubt. */
+void requests_jumped(struct router *router, struct replica *replica, raft_index index);
+/* Answers or reroutes all requests of a replica that is being removed. */
+void requests_leave(struct router *router, struct replica *replica);
+
+/* raft_read.c */
+void requests_reads_confirmed(struct router *router,
+                              struct replica *replica,
+                              uint64_t context,
+                              raft_index index);
+/* Whether reads have used up this turn's budget. */
+bool router_has_read_enough(const struct router *router);
+void requests_serve_ready(struct router *router, struct replica *replica);
+/* Serves the reads that an earlier turn had no time for. */
+void requests_go_on_reading(struct router *router, struct replica *replica);
+
+/* request_timeouts.c */
+/* Answers everything that is in flight. */
+void requests_stop(struct router *router);
+/* Refuses all requests with `text`. Only parked ones may be in flight. */
+void requests_turn_away(struct router *router, const char *text);
+void requests_tick(struct router *router);
+uint64_t requests_deadline(const struct router *router);
+/* Parked requests are tried again in this turn. */
+void requests_retry_parked(struct router *router);
+
+/* lease_read.c */
+/* Lets a new leader announce its lease duration to the group, if that has changed. */
+void leasing_turn(struct replica *replica);
+
+/* completion.c */
+/* Moves the request back to SUBMITTED, which leaves it unlisted. */
+void request_unlink_state(struct router *router, struct node_request *request);
+/* Ends a write with OUTCOMEUNKNOWN. */
+void request_say_unknown(struct router *router, struct node_request *request);
+/* Ends the request with an error that promises no effect, or with OUTCOMEUNKNOWN if an earlier
+ * attempt is in doubt. */
+void request_refuse(struct router *router,
+                    struct node_request *request,
+                    const char *prefix,
+                    const char *text);
+/* Ends the request and calls `done`, unless the reply is ELSEWHERE or out of pipeline order. */
+void request_finish(struct router *router, struct node_request *request, struct bytes reply);
+void request_fail(struct router *router,
+                  struct node_request *request,
+                  const char *prefix,
+                  const char *format,
+                  ...) __attribute__((cold, format(printf, 4, 5)));
+
+/* keyspaces.c */
+/* Returns false, after refusing the request, if its keyspace is missing or does not support it. */
+bool keyspace_admits(struct router *router, struct node_request *request);
+
+/* redirect.c */
+/* Routes an unlisted request to the group that has its keys now. */
+void request_regroup(struct router *router, struct node_request *request);
+/* Gives a held request the Raft group that has its keys now, if one has them all. */
+void request_update_group(const struct router *router, struct node_request *request);
+void elsewhere_turn(struct router *router);
+uint64_t elsewhere_deadline(const struct router *router);
+
+/* forwarding.c */
+/* A request that another node has forwarded to this one. */
+struct remote_request {
+    struct node_request base;
+    node_id origin;
+    node_id via; /* The node that relayed it, and will relay the reply; NODE_NONE = none. */
+    uint64_t origin_incarnation;
+    uint64_t origin_id;
+    bool is_ordered;    /* It may be proposed when it arrives, and never later. */
+    bool has_reads;     /* Its origin has reads that wait for this write to be applied there. */
+    uint16_t waited_ms; /* An ordered write: request_waited_ms at its origin. */
+    /* A read: the term of the origin's replica when it was sent; 0 = none. */
+    raft_term origin_term;
+    struct token token; /* base.token, where the request brought one. */
+    struct buf hint;    /* Owned: encoded, to go with the reply; empty = none. */
+};
+bool request_is_remote(const struct node_request *request);
+/* For how long the request has held up its client; 0 if it is behind another one of its lane. */
+uint16_t request_waited_ms(const struct node_context *ctx, const struct node_request *request);
+/* Moves an unlisted request to FORWARDED. Returns false if it cannot be sent now. */
+bool forward_send(struct router *router, struct node_request *request, node_id to);
+void forward_receive(struct router *router,
+                     node_id from,
+                     const struct peer_header *,
+                     struct reader *r);
+/* The request that waits for the reply to that forward; NULL = none does. */
+struct node_request *forward_find(struct router *router, uint64_t id);
+void forward_reply_receive(struct router *router, node_id from, struct reader *r);
+/* Sends RETRY, with the group's leader if this node knows it. */
+void forward_send_retry(struct router *router, const struct remote_request *remote);
+/* Answers a remote request with RETRY and frees it. */
+void forward_reply_retry(struct router *router, struct node_request *request);
+/* The peer restarted or its connection broke: what was forwarded there is in doubt. */
+void forward_peer_lost(struct router *router, node_id peer);
+
+/* watch_changes.c */
+/* Answers OP_CHANGES at once. For a leaderless shard, adds the reported writes to the request's
+ * token. */
+void changes_answer(struct router *router,
+                    const struct changes *changes,
+                    struct node_request *request,
+                    const struct request *asked);
+
+/* scan_snapshot.c */
+void scan_snapshots_turn(struct router *router);
+uint64_t scan_snapshots_deadline(const struct router *router);
+void scan_snapshots_stop(struct router *router);
+
+/* scan/key_count.c */
+/* Starts counting the keys that exist now and have not expired by shard time. */
+void counting_begin(struct router *router, struct machine *machine, struct node_request *request);
+
+/* time_tick.c */
+/* A leader's clock for expiry. It is never behind a timestamp that the replica has issued or
+ * seen. */
+uint64_t expiring_clock_ms(const struct router *router, const struct replica *replica);
+/* Proposes an OP_TICK when keys are due to expire. */
+void expiring_turn(struct router *router, struct replica *replica);
+/* When expiring_turn will have something to do; UINT64_MAX when nothing is known to be due. */
+uint64_t expiring_deadline(struct router *router, struct replica *replica);
+/* Resumes the DUE reads whose wait may be over. */
+void expiring_applied(struct router *router, struct replica *replica);
+
+#endif

@@ -1,0 +1,60 @@
+/* Fills in a request's times (request_times.h).
+ *
+ * Waiting is charged by the state that a request leaves, on a clock that stops while the node
+ * executes a long command. Execution is timed only if the state machine has counted much work, so
+ * small commands read no clock, and are not blamed when the process was descheduled. */
+#ifndef Q_NODE_ROUTER_REQUEST_TIMING_H
+#define Q_NODE_ROUTER_REQUEST_TIMING_H
+
+#include "node/context/context.h"
+#include "node/router/private.h"
+
+/* The machine_work from which on a command is timed. */
+#define TIMED_WORK_MIN ((int64_t)16 * 1024)
+
+static inline uint32_t timing_wait_clock(const struct router *router)
+{
+    return (uint32_t)(router->ctx->now_ms - router->timing.executed_ms);
+}
+
+/* Charges the time since the last charge. TIME_CAUSE_COUNT drops it. */
+void timing_charge(const struct router *router,
+                   struct node_request *request,
+                   enum time_cause cause);
+enum time_cause timing_cause_of(const struct node_request *request);
+
+static inline void timing_leave_state(const struct router *router, struct node_request *request)
+{
+    if (request->charged_at_ms != timing_wait_clock(router)) {
+        timing_charge(router, request, timing_cause_of(request));
+    }
+}
+
+/* The node has just spent so long on the request, which is NULL if it is another node's. */
+void timing_note_execution(struct router *router, struct node_request *request, uint64_t ms);
+/* The same for the time since router->timing.began_ms. */
+void timing_end_long_command(struct router *router, struct node_request *request);
+
+/* The machine has just run the request. If that is NULL, the machine is not used. */
+static inline void timing_note_heaviest(const struct machine *machine, struct node_request *request)
+{
+    if (request != NULL && request->request.op == OP_EXEC &&
+        heaviest_number(&machine->heaviest) != 0) {
+        request->times.heaviest = machine->heaviest.number;
+    }
+}
+
+/* router->timing.began_ms and work_before were set before the command ran. */
+static inline void timing_end_command(struct router *router,
+                                      const struct machine *machine,
+                                      struct node_request *request,
+                                      size_t reply_size)
+{
+    if (machine_work(machine) - router->timing.work_before + (int64_t)reply_size >=
+        TIMED_WORK_MIN) {
+        timing_end_long_command(router, request);
+        timing_note_heaviest(machine, request);
+    }
+}
+
+#endif

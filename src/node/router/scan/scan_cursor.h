@@ -1,0 +1,62 @@
+/* The order in which SCAN lists a keyspace, and the cursors of each order.
+ *
+ * Keys are listed by place (db/machine/keys.h). That order does not depend on the shards, so a
+ * cursor, or the last key listed, stays valid across reshards (docs/decisions/0052).
+ *
+ * Release 0.1.0 lists a keyspace that is not placed by slots shard by shard. Its cursors are
+ * followed, and handed out until the cluster is finalized, while the keyspace is as it was created.
+ * After any change such a scan starts over in the merged order. 0.1.0 refuses a merged cursor as
+ * that of a shard which does not exist.
+ *
+ * These cursors have up to 63 bits. From cluster version 3 on clients get the short form of
+ * db/keys/key_cursor.h instead, and may send either.
+ */
+#ifndef Q_NODE_ROUTER_SCAN_SCAN_CURSOR_H
+#define Q_NODE_ROUTER_SCAN_SCAN_CURSOR_H
+
+#include "core/cluster/map.h"
+#include "db/machine/keys.h"
+
+#define SCAN_PLACE_BITS (62 - KEY_PLACE_COARSE_BITS)
+
+_Static_assert(CLUSTER_SHARDS_MAX <= 1 << (63 - SCAN_PLACE_BITS), "a cursor is no negative number");
+
+enum scan_order {
+    /* The cursor is the place. Each place belongs to one shard, unless there are prefix rules. */
+    SCAN_BY_PLACE,
+    /* Every shard may have keys at every place, and their pages are merged. The cursor is 4095 and
+     * SCAN_PLACE_BITS of the place. */
+    SCAN_MERGED,
+    /* Release 0.1.0. The cursor is the shard's index and SCAN_PLACE_BITS of the place. */
+    SCAN_BY_SHARD
+};
+
+/* The order in which a scan continues from `cursor`; 0 begins one. */
+enum scan_order scan_order_of(const struct cluster_keyspace *keyspace,
+                              uint16_t cluster_version,
+                              uint64_t cursor);
+/* False when the order in which a key was listed earlier is not known, so that a scan cannot
+ * continue behind it: nodes may still run 0.1.0, and the keyspace has changed. */
+bool scan_order_is_stable(const struct cluster_keyspace *keyspace, uint16_t cluster_version);
+
+/* The cursor from which SCAN finds the keys at `place` and behind it. `shard` is the index of the
+ * shard that has them, and counts for SCAN_BY_SHARD only. */
+uint64_t scan_cursor_at(enum scan_order order, uint64_t shard, uint64_t place);
+/* Whether a page needs the keys of every shard. */
+bool scan_merges(const struct cluster_keyspace *keyspace, enum scan_order order);
+/* Where a merged scan continues: at 0 when the cursor is of another order. False when no scan
+ * returns that cursor. */
+bool scan_merged_place(enum scan_order order, uint64_t cursor, uint64_t *out_place);
+
+/* Converts a client's cursor to the long form. At cluster version 1 there are no short cursors, and
+ * any number may be one of SCAN_BY_SHARD. */
+uint64_t scan_cursor_from_client(uint16_t cluster_version, uint64_t cursor);
+/* The cursor as a client gets it; one of SCAN_BY_SHARD has no short form. */
+uint64_t scan_cursor_for_client(uint16_t cluster_version, enum scan_order order, uint64_t cursor);
+
+/* The key's place, rounded to the precision of a cursor. */
+uint64_t scan_place_of(struct bytes key);
+/* Whether SCAN lists `key` after `before`. Both must be in one shard. */
+bool scan_is_behind(struct bytes key, struct bytes before);
+
+#endif

@@ -1,0 +1,34 @@
+/* SCAN of a raft keyspace from one snapshot of this node's engine.
+ *
+ * DESIGN
+ *
+ * A barrier read of each shard, at the level asked for, tells the index that such a read sees. When
+ * all replicas here have applied theirs, one snapshot holds them all, whoever leads them; a cut
+ * (node/control/backup/backup_snapshot.h) is of one shard, at its leader. Keys expire by the time
+ * that their shard had then.
+ *
+ * A snapshot keeps the engine from forgetting what was overwritten. So there are few, and the node
+ * releases one when its time is up, whatever its reader does.
+ */
+#ifndef Q_NODE_ROUTER_SCAN_SCAN_SNAPSHOT_H
+#define Q_NODE_ROUTER_SCAN_SCAN_SNAPSHOT_H
+
+#include "node/router/router.h"
+
+/* Per node. Each snapshot may pin as much memory as the whole write-back cache. */
+#define SCAN_SNAPSHOTS_MAX 4
+/* The lifetime of a snapshot. */
+#define SCAN_SNAPSHOT_MS 300000
+
+struct scan_snapshot;
+
+/* Starts a snapshot with the keyspace, level, token and timeout of `like`. scan_snapshot_read
+ * reports any failure. The caller frees the result, before or after the node. */
+struct scan_snapshot *scan_snapshot_new(struct router *router, const struct node_request *like);
+/* Like router_submit for an OP_SCAN with a pattern, one page at a time. May also fail with BUSY or
+ * NOSNAPSHOT. */
+void scan_snapshot_read(struct scan_snapshot *snapshot, struct node_request *page);
+/* A page that waits is not answered. */
+void scan_snapshot_free(struct scan_snapshot *snapshot);
+
+#endif

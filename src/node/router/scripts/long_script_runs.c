@@ -1,0 +1,293 @@
+/* The three kinds of long scripts: what keeps their data stable, and what becomes of the result. */
+#include "base/check.h"
+#include "base/os/heap.h"
+#include "db/machine/layers/pinned_engine.h"
+#include "node/context/context.h"
+#include "node/context/payload.h"
+#include "node/groups/groups.h"
+#include "node/raft/apply/speculation.h"
+#include "node/router/private.h"
+#include "node/router/request/request_body.h"
+#include "node/router/scripts/long_script_private.h"
+
+/* Time for the writes that a script has sent back to other nodes to arrive again. */
+#define GAP_MS 120
+
+static struct replica *replica_of(const struct long_script *script)
+{
+    return groups_replica(script->router->groups, script->group);
+}
+
+static struct node_request *waiter_of(const struct long_script *script)
+{
+    return list_is_empty(&script->waiter) ? NULL : request_at(script->waiter.next);
+}
+
+static bool has_keyspace(struct long_script *script)
+{
+    return script->context.keyspace != KEYSPACE_NONE &&
+           view_placement(&script->router->ctx->view, script->context.keyspace) != NULL;
+}
+
+/* Also points the script's context at the replica, which may have been freed since the last turn.
+ */
+static bool has_sound_replica(struct long_script *script)
+{
+    const struct replica *replica = replica_of(script);
+    script->context.replica = replica;
+    return replica != NULL && !snapshot_is_installing(replica) && !replica->fence.is_up &&
+           has_keyspace(script);
+}
+
+static struct long_script *take_request(struct router *router,
+                                        const struct long_script_kind *kind,
+                                        const struct overrun *overrun)
+{
+    const struct script_context *direct = overrun->evaluation->host->context;
+    struct payload *payload = payload_ref(request_body_payload(overrun->request));
+    struct long_script *script = long_script_new(router, kind, payload, direct->keyspace);
+    script->group = overrun->replica->group;
+    script->claim = ledger_claim_of(CLAIM_SCRIPT, overrun->request->id);
+    script->context.lines_to_skip = direct->line_count;
+    request_wait(overrun->request, REQUEST_RUNNING, &script->waiter);
+    return script;
+}
+
+/* ---- a write ---- */
+
+static bool write_is_valid(struct long_script *script)
+{
+    if (script->entry_state > ENTRY_PROPOSED) {
+        return true;
+    }
+    if (!has_sound_replica(script)) {
+        return false;
+    }
+    const struct raft *raft = &replica_of(script)->raft;
+    return raft->role == RAFT_LEADER && raft->hard.term == script->speculation->term &&
+           (script->entry_state == ENTRY_PROPOSED || raft->log.last_index == script->index);
+}
+
+static void write_evaluate(struct long_script *script)
+{
+    script->err =
+        evaluate_write(&script->evaluation, &script->request, script->stamp, &script->entry);
+}
+
+/* A killed script is logged like one that has passed a limit: as an entry without writes. KILL
+ * succeeds when that is applied, because only then no other attempt of the request can take
+ * effect. */
+static bool write_finish(struct long_script *script)
+{
+    if (script->entry_state == ENTRY_SAYS_KILLED) {
+        long_script_settle_kills(script, KILL_DONE);
+    }
+    if (script->entry_state != ENTRY_NONE) {
+        return script->entry_state != ENTRY_PROPOSED;
+    }
+    struct router *router = script->router;
+    struct node_request *request = waiter_of(script);
+    if (request != NULL) {
+        request_unlink_state(router, request);
+    }
+    script->entry.flags |= recent_messages_entry_flags(replica_of(script));
+    struct payload *entry =
+        script_conclude_write(router, request, &script->evaluation, &script->entry, script->err);
+    if (entry == NULL ||
+        !request_append(router, replica_of(script), request, entry, script->stamp)) {
+        return true;
+    }
+    script->index++;
+    script->entry_state = ENTRY_PROPOSED;
+    return !script->evaluation.usage.is_interrupted;
+}
+
+static void write_release(struct long_script *script)
+{
+    struct replica *replica = replica_of(script);
+    speculation_free(script->speculation);
+    if (replica == NULL || replica->requests->long_script != script) {
+        return;
+    }
+    replica->requests->long_script = NULL;
+    replica->is_log_held = false;
+    if (replica->requests->has_sent_back) {
+        replica->requests->has_sent_back = false;
+        replica->requests->long_script_at_ms = script->router->ctx->now_ms + GAP_MS;
+    }
+    replica_touch(replica);
+    requests_retry_parked(script->router);
+}
+
+bool long_scripts_take_write(struct router *router,
+                             const struct overrun *overrun,
+                             struct speculation *speculation,
+                             hlc_time stamp)
+{
+    static const struct long_script_kind WRITE = {write_is_valid, write_evaluate, write_finish,
+                                                  write_release};
+    struct replica *replica = overrun->replica;
+    Q_CHECK(!replica->is_log_held);
+    /* An earlier read of the same pipeline could otherwise be served after the script. */
+    if (overrun->request->order.previous != NULL ||
+        router->ctx->now_ms < replica->requests->long_script_at_ms) {
+        long_scripts_remember(router, &overrun->request->request);
+        return false;
+    }
+    struct long_script *script = take_request(router, &WRITE, overrun);
+    list_remove(&speculation->link);
+    speculation->machine.args = script->args;
+    speculation->machine.computed = NULL;
+    script->speculation = speculation;
+    script->context.speculation = speculation;
+    script->evaluation.machine = &speculation->machine;
+    script->index = replica->raft.log.last_index;
+    script->stamp = stamp;
+    replica->requests->long_script = script;
+    replica->is_log_held = true;
+    return true;
+}
+
+/* An entry whose request id is known replies as the first attempt did. */
+void long_scripts_note_applied(struct replica *replica, raft_index index, size_t reply_start)
+{
+    struct long_script *script = replica->requests->long_script;
+    if (script->entry_state != ENTRY_PROPOSED || index != script->index) {
+        return;
+    }
+    const struct bytes all = replica_batch_replies(replica);
+    const bool says_killed = replica->machine.meta.applied_term == script->speculation->term &&
+                             bytes_equal(bytes_of(all.data + reply_start, all.size - reply_start),
+                                         buf_bytes(&script->evaluation.reply));
+    script->entry_state = says_killed ? ENTRY_SAYS_KILLED : ENTRY_SAYS_OTHER;
+}
+
+/* ---- a read ---- */
+
+static bool read_is_valid(struct long_script *script)
+{
+    if (waiter_of(script) == NULL || !has_sound_replica(script)) {
+        return false;
+    }
+    const struct raft *raft = &replica_of(script)->raft;
+    if (raft->commit_index != script->index) {
+        pinned_note_change(script->evaluation.machine->engine);
+    }
+    return raft->applied_index >= script->index;
+}
+
+static void read_evaluate(struct long_script *script)
+{
+    if (script->err != Q_OK) {
+        reply_error(&script->evaluation.reply, "ERR", "storage: %s", err_text(script->err));
+        return;
+    }
+    script->err =
+        evaluate_read(&script->evaluation, &script->request, script->now_ms, &script->due_ms);
+}
+
+static bool read_finish(struct long_script *script)
+{
+    struct router *router = script->router;
+    struct replica *replica = replica_of(script);
+    struct node_request *request = waiter_of(script);
+    const bool is_killed = script->evaluation.usage.is_interrupted;
+    const uint64_t due_ms = script->err == Q_OK && !is_killed ? script->due_ms : 0;
+    script_note_keys(router, &script->evaluation);
+    if (due_ms != 0 && replica->raft.applied_index > script->index) {
+        /* The script saw an expired key, which a later entry may have removed by now. */
+        request_make_ready(replica, request, script->index);
+        replica_touch(replica);
+    } else if (!expiring_wait(replica, request, due_ms)) {
+        request_finish(router, request, buf_bytes(&script->evaluation.reply));
+    }
+    long_script_settle_kills(script, is_killed ? KILL_DONE : KILL_FOUND_NONE);
+    node_judge_read(router->ctx, script->err);
+    return true;
+}
+
+static void read_release(struct long_script *script)
+{
+    struct machine *machine = script->evaluation.machine;
+    struct engine *engine = machine->engine;
+    machine_deinit(machine);
+    engine->ops->close(engine);
+    heap_free(machine);
+}
+
+void long_scripts_take_read(struct router *router, const struct overrun *overrun)
+{
+    static const struct long_script_kind READ = {read_is_valid, read_evaluate, read_finish,
+                                                 read_release};
+    struct node_context *ctx = router->ctx;
+    struct long_script *script = take_request(router, &READ, overrun);
+    struct machine *machine = heap_alloc(sizeof *machine);
+    script->err = machine_init_with(machine, pinned_new(ctx->engine), script->group, &ctx->shared);
+    machine->args = script->args;
+    machine->purge_max = overrun->replica->machine.purge_max;
+    script->evaluation.machine = machine;
+    script->index = overrun->replica->raft.applied_index;
+    script->now_ms = overrun->request->read_now_ms;
+}
+
+/* ---- across shards ---- */
+
+/* The coordinator does not use the workspace's `args` while the script runs. */
+static void workspace_evaluate(struct long_script *script)
+{
+    struct workspace_scratch scratch = {0};
+    struct bytes *shared_args = script->workspace->args;
+    script->workspace->args = script->args;
+    script->result = workspace_run(script->workspace, &script->evaluation, &scratch);
+    script->workspace->args = shared_args;
+    workspace_scratch_deinit(&scratch);
+}
+
+/* The coordinator collects the result. */
+static bool workspace_finish(struct long_script *script)
+{
+    (void)script;
+    return false;
+}
+
+static void workspace_release(struct long_script *script)
+{
+    script->workspace->long_script = NULL;
+}
+
+void long_scripts_take_workspace(struct router *router,
+                                 keyspace_id keyspace,
+                                 struct workspace *workspace)
+{
+    static const struct long_script_kind WORKSPACE = {has_keyspace, workspace_evaluate,
+                                                      workspace_finish, workspace_release};
+    struct payload *payload = payload_new(workspace->request.size);
+    memcpy(payload->data, workspace->request.data, payload->size);
+    workspace->long_script =
+        long_script_new(router, &WORKSPACE, payload, node_keyspace(router->ctx, keyspace)->id);
+    workspace->long_script->workspace = workspace;
+    workspace->long_script->claim = workspace->claim;
+}
+
+bool long_scripts_collect(struct workspace *workspace, enum run_result *out_result)
+{
+    struct long_script *script = workspace->long_script;
+    if (!script->has_returned) {
+        return false;
+    }
+    if (op_writes(script->request.op)) {
+        workspace->version = workspace->shards[0]->state.stamp; /* A renewal may have raised it. */
+    }
+    *out_result = script->result;
+    workspace->is_long = false;
+    script_note_keys(script->router, &script->evaluation);
+    long_script_free(script);
+    return true;
+}
+
+void long_scripts_abandon(struct workspace *workspace)
+{
+    if (workspace->long_script != NULL) {
+        long_script_free(workspace->long_script);
+    }
+}

@@ -1,0 +1,63 @@
+/* Scripts that run in slices between the node's other work, and SCRIPT KILL
+ * (docs/decisions/0119-long-scripts-run-in-slices.md).
+ *
+ * A script first runs directly in the request path. If it takes too long there, it is undone and
+ * starts again on a fiber, with a sandbox of its own and data that cannot change under it:
+ *
+ *   a write        the leader appends nothing to the shard's log until it proposes the effects
+ *   a read         a snapshot of the storage engine
+ *   across shards  the transaction's workspace, whose locks the coordinator renews
+ */
+#ifndef Q_NODE_ROUTER_SCRIPTS_LONG_SCRIPTS_H
+#define Q_NODE_ROUTER_SCRIPTS_LONG_SCRIPTS_H
+
+#include "node/router/scripts/script_host.h"
+
+struct long_scripts {
+    struct list all;                 /* Oldest first. */
+    struct list kills;               /* Requests that wait for a script to end. */
+    const struct long_script *large; /* The one that may use all of script-memory-max, or NULL. */
+    uint64_t last_name;              /* Hash of the name of the last long script; 0 = none. */
+    uint64_t slice_count;
+    uint64_t slice_at_ms;    /* When the next slice is due. */
+    uint64_t slice_ended_ms; /* Of the last one. */
+};
+
+/* The direct run of a request, which was interrupted. */
+struct overrun {
+    struct replica *replica;
+    struct node_request *request;
+    const struct evaluation *evaluation;
+};
+
+void long_scripts_init(struct router *router);
+/* After all requests have ended. */
+void long_scripts_deinit(struct router *router);
+void long_scripts_turn(struct router *router);
+uint64_t long_scripts_deadline(const struct router *router);
+
+/* How far the request may run directly. */
+struct script_slice long_scripts_direct_slice(const struct router *router,
+                                              const struct request *request,
+                                              ledger_claim_id claim);
+/* Takes over the request and the speculation. False: the request is to be tried again later. */
+bool long_scripts_take_write(struct router *router,
+                             const struct overrun *overrun,
+                             struct speculation *speculation,
+                             hlc_time stamp);
+void long_scripts_take_read(struct router *router, const struct overrun *overrun);
+/* Starts workspace_run, and sets workspace->long_script. */
+void long_scripts_take_workspace(struct router *router,
+                                 keyspace_id keyspace,
+                                 struct workspace *workspace);
+/* False while that run goes on. */
+bool long_scripts_collect(struct workspace *workspace, enum run_result *out_result);
+/* Discards the run of a workspace, if it has one. */
+void long_scripts_abandon(struct workspace *workspace);
+
+/* A replica with `is_log_held` has applied an entry. */
+void long_scripts_note_applied(struct replica *replica, raft_index index, size_t reply_start);
+/* Serves OP_KILL_SCRIPTS for the scripts of this node. */
+void long_scripts_kill(struct router *router, struct node_request *request);
+
+#endif

@@ -1,0 +1,31 @@
+/* The texts of scripts and libraries that requests name only by their hash (SCRIPT_BY_HASH).
+ *
+ * A node caches the texts that it has run. It fetches any other from the registry: from the nearest
+ * replica first, which needs no majority, and then from the leader. The request is tried again
+ * meanwhile. A hash always names the same text, so the cache needs no invalidation.
+ */
+#ifndef Q_NODE_ROUTER_SCRIPTS_SCRIPT_TEXTS_H
+#define Q_NODE_ROUTER_SCRIPTS_SCRIPT_TEXTS_H
+
+#include "db/request.h"
+#include "db/script/source.h"
+#include "node/parts.h"
+
+struct script_texts;
+
+/* The caller owns the result. */
+struct script_texts *script_texts_new(struct router *router);
+/* After the node's requests have ended. NULL is fine. */
+void script_texts_free(struct script_texts *texts);
+/* Starts the fetches that are needed. */
+void script_texts_turn(struct script_texts *texts);
+
+/* True when each script of a request, decoded into the node's arguments, has its text here or is
+ * not in the registry. Else the request is to be tried again. */
+bool script_texts_are_ready(struct script_texts *texts, const struct request *request);
+/* *out_text is borrowed until the next call of another of these functions. */
+bool script_texts_find(struct script_texts *texts,
+                       const struct script_sha *sha,
+                       struct bytes *out_text);
+
+#endif

@@ -1,0 +1,776 @@
+#include "node/router/scripts/scripting.h"
+
+#include "base/check.h"
+#include "base/inline.h"
+#include "base/os/heap.h"
+#include "base/os/log.h"
+#include "db/cross_shard/workspace_group.h"
+#include "db/script/catalog.h"
+#include "db/script/computed.h"
+#include "db/script/evaluate.h"
+#include "db/script/function_store.h"
+#include "db/script/registry.h"
+#include "db/transaction.h"
+#include "node/context/context.h"
+#include "node/groups/groups.h"
+#include "node/links/broadcast.h"
+#include "node/links/upgrade.h"
+#include "node/raft/apply/speculation.h"
+#include "node/raft/stall_keepalive.h"
+#include "node/router/private.h"
+#include "node/router/request/timing.h"
+#include "node/router/scripts/script_texts.h"
+
+#define LOG_TEXT_MAX ((size_t)512)
+/* No script starts once scripts have used 1 / TURN_SHARE of the time limit, or TURN_MS, since the
+ * last turn. */
+#define TURN_SHARE 4
+#define TURN_MS    50
+/* For applying pending entries to a speculation. */
+#define CATCH_UP_MS 20
+
+#define SPARE_SIZE_MAX ((size_t)16 * 1024)
+
+#define OFF_TEXT "scripts are switched off on this node (setting `scripts`)"
+
+/* Made when a node first needs it. */
+struct scripting {
+    struct sandbox *sandbox;    /* Owned; NULL until a script runs. */
+    struct computed *computed;  /* Owned; NULL until a write is evaluated. */
+    struct script_texts *texts; /* Owned. */
+    struct list speculations;
+    struct buf spare_reply;   /* Owned: memory for the next evaluation. */
+    struct buf spare_writes;  /* Owned: the same. */
+    struct script_usage used; /* Since the node last had time for its heartbeats. */
+    bool was_spent;           /* The budget was already spent when this turn began. */
+};
+
+static struct scripting *scripting_of(struct router *router)
+{
+    if (router->scripting == NULL) {
+        router->scripting = heap_alloc(sizeof *router->scripting);
+        router->scripting->texts = script_texts_new(router);
+        list_init(&router->scripting->speculations);
+    }
+    return router->scripting;
+}
+
+uint32_t scripting_time_limit_ms(const struct node_context *ctx)
+{
+    return ctx->options.script_time_ms > 0 ? ctx->options.script_time_ms : SCRIPT_TIME_DEFAULT_MS;
+}
+
+struct script_limits script_limits_of(const struct node_context *ctx)
+{
+    const size_t memory = ctx->options.script_memory_max;
+    return (struct script_limits){.time_ms = scripting_time_limit_ms(ctx),
+                                  .has_version_4 = node_has_version(ctx, CLUSTER_VERSION_4),
+                                  .memory = memory > 0 ? memory : SCRIPT_MEMORY_DEFAULT,
+                                  .clock_ms = ctx->env->monotonic_ms,
+                                  .cpu_ms = ctx->env->cpu_ms,
+                                  .clock_context = ctx->env->context};
+}
+
+static struct sandbox *sandbox_for(struct router *router)
+{
+    struct scripting *scripting = scripting_of(router);
+    if (scripting->sandbox == NULL || sandbox_has_version_4(scripting->sandbox) !=
+                                          node_has_version(router->ctx, CLUSTER_VERSION_4)) {
+        sandbox_free(scripting->sandbox); /* Its compiled scripts hold the announced version. */
+        const struct script_limits limits = script_limits_of(router->ctx);
+        scripting->sandbox = sandbox_new(&limits);
+    }
+    return scripting->sandbox;
+}
+
+struct sandbox *script_take_sandbox(struct router *router)
+{
+    struct sandbox *sandbox = sandbox_for(router);
+    router->scripting->sandbox = NULL;
+    return sandbox;
+}
+
+void script_return_sandbox(struct router *router, struct sandbox *sandbox)
+{
+    if (sandbox_compiled_size(sandbox) < sandbox_compiled_size(router->scripting->sandbox)) {
+        sandbox_free(sandbox);
+        return;
+    }
+    sandbox_free(router->scripting->sandbox);
+    router->scripting->sandbox = sandbox;
+}
+
+static struct computed *computed_of(struct router *router)
+{
+    struct scripting *scripting = scripting_of(router);
+    if (scripting->computed == NULL) {
+        scripting->computed = computed_new();
+    }
+    return scripting->computed;
+}
+
+static struct speculation *speculation_at(struct list *link)
+{
+    return LIST_ITEM(link, struct speculation, link);
+}
+
+void scripting_free(struct scripting *scripting)
+{
+    if (scripting == NULL) {
+        return;
+    }
+    while (!list_is_empty(&scripting->speculations)) {
+        speculation_free(speculation_at(list_first(&scripting->speculations)));
+    }
+    buf_deinit(&scripting->spare_reply);
+    buf_deinit(&scripting->spare_writes);
+    computed_free(scripting->computed);
+    sandbox_free(scripting->sandbox);
+    script_texts_free(scripting->texts);
+    heap_free(scripting);
+}
+
+/* ---- the share of a turn ---- */
+
+static bool is_spent(const struct router *router)
+{
+    const struct script_usage *used = &router->scripting->used;
+    const uint64_t most_ms = (uint64_t)TURN_MS * TURN_SHARE;
+    const uint64_t limit_ms = scripting_time_limit_ms(router->ctx) < most_ms
+                                  ? scripting_time_limit_ms(router->ctx)
+                                  : most_ms;
+    return used->ms * TURN_SHARE > limit_ms ||
+           used->steps * TURN_SHARE > limit_ms * SCRIPT_STEPS_PER_MS;
+}
+
+static void note_usage(struct router *router, const struct script_usage *usage)
+{
+    scripting_of(router)->used.ms += usage->ms;
+    scripting_of(router)->used.steps += usage->steps;
+}
+
+static void try_later(struct router *router, struct node_request *request)
+{
+    request->waits_for_script = true;
+    (forward_is_ordered(request) ? forward_reply_retry : request_park)(router, request);
+}
+
+static void put_off(struct router *router, struct node_request *request)
+{
+    try_later(router, request);
+    requests_retry_parked(router);
+}
+
+void scripting_begin_turn(struct router *router)
+{
+    if (router->scripting != NULL) {
+        router->scripting->was_spent = is_spent(router);
+        script_texts_turn(router->scripting->texts);
+    }
+}
+
+/* A turn that ran long scripts itself has sent its heartbeats by an old clock, so the next one
+ * runs none. */
+void scripting_end_turn(struct router *router)
+{
+    struct scripting *scripting = router->scripting;
+    if (scripting == NULL) {
+        return;
+    }
+    if (scripting->was_spent || !is_spent(router)) {
+        scripting->used = (struct script_usage){0};
+    }
+    struct list *link = scripting->speculations.next;
+    while (link != &scripting->speculations) {
+        struct speculation *speculation = speculation_at(link);
+        const struct replica *replica = groups_replica(router->groups, speculation->machine.group);
+        link = link->next;
+        if (!speculation_is_usable(speculation, replica) ||
+            replica->raft.applied_index == replica->raft.log.last_index) {
+            speculation_free(speculation);
+        }
+    }
+}
+
+/* ---- the host of an evaluation ---- */
+
+static bool are_together(void *context, struct bytes key, struct bytes other)
+{
+    const struct script_context *asking = context;
+    const struct node_context *ctx = asking->router->ctx;
+    return asking->keyspace != KEYSPACE_NONE &&
+           (!keyspace_has_slot_rule(ctx, node_keyspace(ctx, asking->keyspace)) ||
+            node_point_of_key(ctx, asking->keyspace, key) ==
+                node_point_of_key(ctx, asking->keyspace, other));
+}
+
+static bool is_in_shard(void *context, struct bytes key)
+{
+    const struct script_context *asking = context;
+    return node_group_of_key(asking->router->ctx, asking->keyspace, key) == asking->replica->group;
+}
+
+/* The applied entries are in the replica's changes, and the others in the speculation. Where the
+ * changes do not reach back far enough, the watch fails. */
+static bool has_watch_failed(void *context, const struct request *exec)
+{
+    const struct script_context *asking = context;
+    const struct replica *replica = asking->replica;
+    struct absent_key *keys = heap_alloc_raw(((size_t)exec->a + 1) * sizeof *keys);
+    size_t count = 0;
+    bool has_failed = false;
+    for (size_t i = 0; i < (size_t)exec->a && !has_failed; i++) {
+        const struct watched watched = transaction_watched(exec, i);
+        raft_index since = 0;
+        if (version_is_absent_since(watched.version)) {
+            has_failed = !absent_since_read(watched.version, replica->group, &since) ||
+                         speculation_has_changed(asking->speculation, watched.key, since);
+            keys[count++] = (struct absent_key){watched.key, since};
+        }
+    }
+    has_failed = has_failed || changes_may_have_touched(replica, keys, count);
+    heap_free(keys);
+    return has_failed;
+}
+
+bool script_find_text(void *context, const struct script_sha *sha, struct bytes *out_text)
+{
+    const struct script_context *asking = context;
+    if (asking->texts == NULL) {
+        return script_texts_find(asking->router->scripting->texts, sha, out_text);
+    }
+    for (struct reader r = reader_of(buf_bytes(asking->texts)); reader_left(&r) > 0;) {
+        const bool is_wanted = bytes_equal(read_bytes(&r, SCRIPT_SHA_SIZE), script_sha_bytes(sha));
+        const struct bytes text = read_sized(&r);
+        if (is_wanted) {
+            *out_text = text;
+            return true;
+        }
+    }
+    return false;
+}
+
+static void ask_audience(void *context, struct bytes question, struct buf *reply)
+{
+    const struct script_context *asking = context;
+    const struct links *links = asking->router->links;
+    links_ask_receiver(links, question, reply);
+}
+
+static void log_line(void *context, int level, struct bytes text)
+{
+    struct script_context *asking = context;
+    if (asking != NULL && ++asking->line_count <= asking->lines_to_skip) {
+        return;
+    }
+    char line[LOG_TEXT_MAX];
+    const size_t size = text.size < sizeof line ? text.size : sizeof line;
+    for (size_t i = 0; i < size; i++) {
+        const uint8_t c = text.data[i];
+        line[i] = (char)(c < ' ' || c > '~' || c == '"' || c == '\\' ? '?' : c);
+    }
+    if (level == SCRIPT_LOG_WARNING) {
+        log_event(LOG_WARN, "script_log", "text=\"%.*s\"", (int)size, line);
+    } else if (level == SCRIPT_LOG_NOTICE) {
+        log_event(LOG_INFO, "script_log", "text=\"%.*s\"", (int)size, line);
+    } else {
+        log_event(LOG_DEBUG, "script_log", "text=\"%.*s\"", (int)size, line);
+    }
+}
+
+/* The parts of a host that do not depend on a shard. `keyspace` may be NULL. */
+static struct evaluation_host host_in(struct script_context *asking,
+                                      const struct cluster_keyspace *keyspace)
+{
+    const struct node_context *ctx = asking->router->ctx;
+    asking->keyspace = KEYSPACE_NONE;
+    struct evaluation_host host = {.find_text = script_find_text,
+                                   .ask_audience = ask_audience,
+                                   .log = log_line,
+                                   .context = asking,
+                                   .cluster_version = node_cluster_version(ctx),
+                                   .has_several_shards = true,
+                                   .bitmap_size_max = ctx->options.bitmap_size_max,
+                                   .value_size_max = ctx->options.value_size_max};
+    if (keyspace != NULL && view_placement(&ctx->view, keyspace->id) != NULL) {
+        asking->keyspace = keyspace->id;
+        host.keyspace = keyspace;
+        host.is_only_database = node_keyspace_count(ctx) == 1;
+        host.has_several_shards = keyspace_has_several_shards(keyspace);
+        if (keyspace->value_size_max < host.value_size_max) {
+            host.value_size_max = keyspace->value_size_max;
+        }
+    }
+    host.has_legacy_numbers = host.cluster_version < CLUSTER_VERSION_4 ||
+                              (keyspace != NULL && keyspace->has_legacy_numbers);
+    return host;
+}
+
+struct evaluation_host script_host_of(struct script_context *asking, const struct request *request)
+{
+    const struct node_context *ctx = asking->router->ctx;
+    if (asking->replica == NULL) {
+        return host_in(asking, node_keyspace(ctx, asking->keyspace));
+    }
+    const struct cluster_shard *shard = cluster_map_shard(ctx->view.map, asking->replica->group);
+    const struct cluster_keyspace *keyspace =
+        shard != NULL ? cluster_map_keyspace(ctx->view.map, shard->keyspace) : NULL;
+    if (keyspace != NULL && keyspace->succeeds != KEYSPACE_NONE) {
+        keyspace = cluster_map_keyspace(ctx->view.map, keyspace->succeeds);
+    }
+    struct evaluation_host host = host_in(asking, keyspace);
+    host.has_watch_failed = has_watch_failed;
+    host.memory_max = op_writes(request->op)
+                          ? memory_limit_of_shard(asking->router->groups, asking->replica->group)
+                          : 0;
+    host.term = asking->replica->raft.hard.term;
+    /* The client's node may have learnt of the cluster version before this one, or after it. */
+    const bool may_span =
+        host.keyspace != NULL && request->follows_version_3 && !host.keyspace->refuses_cross_shard;
+    if (host.has_several_shards) {
+        host.is_in_shard = may_span ? is_in_shard : NULL;
+        host.are_together = may_span ? NULL : are_together;
+    }
+    return host;
+}
+
+/* ---- requests ---- */
+
+/* Returns false after refusing a script that does not compile. */
+static bool compiles(struct router *router, struct node_request *request)
+{
+    struct script_usage usage = {0};
+    struct script_source source;
+    struct script_run run = {.usage = &usage};
+    struct buf error = {0};
+    bool is_good = script_source_read(request->request.args[1], &source, &error) &&
+                   script_sha_read(request->request.args[0], &run.sha);
+    run.code = is_good ? source.code : run.code;
+    is_good = is_good && sandbox_run(sandbox_for(router), &run, &error);
+    note_usage(router, &usage);
+    if (!is_good) {
+        request_move(request, REQUEST_DONE);
+        request->done(request, buf_bytes(&error));
+    }
+    buf_deinit(&error);
+    return is_good;
+}
+
+/* Runs the top level of a library, and appends what it registers to the catalog. False after
+ * appending an error. */
+static bool describe_library(struct router *router,
+                             struct bytes text,
+                             struct script_usage *usage,
+                             struct buf *catalog,
+                             struct buf *error)
+{
+    struct library_source source;
+    if (!library_source_read(text, &source, error)) {
+        return false;
+    }
+    const struct script_host host = {.log = log_line};
+    const struct script_run run = {.kind = SCRIPT_LISTS_FUNCTIONS,
+                                   .sha = script_sha_of(text),
+                                   .code = source.code,
+                                   .host = &host,
+                                   .usage = usage};
+    struct buf listed = {0};
+    if (!sandbox_run(sandbox_for(router), &run, &listed)) {
+        buf_append(error, buf_bytes(&listed));
+    } else if (buf_size(&listed) == 0) {
+        reply_error(error, "ERR", "No functions registered");
+    } else {
+        catalog_write_library(catalog,
+                              &(struct catalog_library){source.name, script_sha_bytes(&run.sha),
+                                                        (uint32_t)text.size, buf_bytes(&listed)});
+    }
+    buf_deinit(&listed);
+    return buf_size(error) == 0;
+}
+
+/* Fills in the catalog of an OP_FUNCTION_STORE, so that no replica runs Lua for it. */
+static void submit_libraries(struct router *router, struct node_request *request)
+{
+    const size_t count = request->request.arg_count;
+    struct bytes *args = heap_alloc_raw(count * sizeof *args);
+    memcpy(args, request->request.args, count * sizeof *args);
+    struct script_usage usage = {0};
+    struct buf catalog = {0};
+    struct buf error = {0};
+    size_t text_size = 0;
+    bool is_good = true;
+    for (size_t i = 1; i < count && is_good; i++) {
+        text_size += args[i].size;
+        is_good = (text_size <= CATALOG_TEXTS_MAX || catalog_refuse_size(&error)) &&
+                  describe_library(router, args[i], &usage, &catalog, &error) &&
+                  (buf_size(&catalog) <= CATALOG_SIZE_MAX || catalog_refuse_size(&error));
+    }
+    if (is_good) {
+        args[0] = buf_bytes(&catalog);
+        request->request.args = args;
+        request_submit(router, request, CLUSTER_GROUP_ROOT);
+    } else {
+        request_move(request, REQUEST_DONE);
+        request->done(request, buf_bytes(&error));
+    }
+    note_usage(router, &usage);
+    buf_deinit(&error);
+    buf_deinit(&catalog);
+    heap_free(args);
+}
+
+/* A request to the registry of scripts or to the store of functions. */
+Q_NOINLINE static void submit_to_store(struct router *router, struct node_request *request)
+{
+    const enum op op = request->request.op;
+    request->is_part = false;
+    if (router->ctx->options.scripts_off && !op_has(op, COMMAND_RUNS_NO_LUA)) {
+        request_refuse_unsubmitted(request, "ERR", OFF_TEXT);
+    } else if (!router->ctx->booted) {
+        request_refuse_unsubmitted(request, "CLUSTERDOWN",
+                                   "the cluster has not formed yet; see /status");
+    } else if (!node_has_version(router->ctx, op_cluster_version(op))) {
+        request_refuse_unsubmitted(
+            request, "ERR",
+            op_cluster_version(op) == CLUSTER_VERSION_2
+                ? "scripts need cluster version 2: run `quorate upgrade finalize` first"
+                : "functions need cluster version 3: run `quorate upgrade finalize` first");
+    } else if (op == OP_FUNCTION_STORE) {
+        submit_libraries(router, request);
+    } else if (op != OP_SCRIPT_STORE || compiles(router, request)) {
+        request_submit(router, request, CLUSTER_GROUP_ROOT);
+    }
+}
+
+bool scripting_submit(struct router *router, struct node_request *request)
+{
+    if (request->request.op == OP_VERSIONS && !node_has_version(router->ctx, CLUSTER_VERSION_2)) {
+        request->request.a = 0;
+    }
+    if (router->ctx->options.scripts_off && request_runs_lua(&request->request)) {
+        request_refuse_unsubmitted(request, "ERR", OFF_TEXT);
+        return true;
+    }
+    const enum op op = request->request.op;
+    if (op == OP_KILL_SCRIPTS) {
+        request_submit(router, request, CLUSTER_GROUP_ROOT);
+        return true;
+    }
+    if (!op_is_of_script_registry(op) && !op_is_of_function_store(op)) {
+        return false;
+    }
+    submit_to_store(router, request);
+    return true;
+}
+
+/* False after refusing the request, or putting it off. */
+static bool may_run(struct router *router,
+                    struct node_request *request,
+                    const struct request *decoded)
+{
+    (void)scripting_of(router);
+    if (!request_has_script(decoded)) {
+        return true;
+    }
+    if (router->ctx->options.scripts_off && request_runs_lua(decoded)) {
+        request_refuse(router, request, "ERR",
+                       "scripts are switched off on the shard's leader (setting `scripts`)");
+        return false;
+    }
+    if (is_spent(router)) {
+        put_off(router, request);
+        return false;
+    }
+    if (!script_texts_are_ready(router->scripting->texts, decoded)) {
+        try_later(router, request);
+        return false;
+    }
+    return true;
+}
+
+/* The replica's speculation, at the end of its log. */
+static int speculate(struct router *router,
+                     struct replica *replica,
+                     struct speculation **out_speculation)
+{
+    struct list *all = &scripting_of(router)->speculations;
+    struct speculation *speculation = NULL;
+    for (struct list *link = all->next; link != all && speculation == NULL; link = link->next) {
+        speculation =
+            speculation_at(link)->machine.group == replica->group ? speculation_at(link) : NULL;
+    }
+    if (speculation != NULL && !speculation_is_usable(speculation, replica)) {
+        speculation_free(speculation);
+        speculation = NULL;
+    }
+    if (speculation == NULL) {
+        replica->machine.computed = computed_of(router);
+        const int err = speculation_new(replica, &speculation);
+        if (err != Q_OK) {
+            return err;
+        }
+        speculation->machine.defers_own_rows = true; /* It commits after every entry. */
+        list_append(all, &speculation->link);
+    }
+    const uint64_t began_ms = router->ctx->env->monotonic_ms(router->ctx->env->context);
+    const int err = speculation_catch_up(speculation, replica, began_ms + CATCH_UP_MS);
+    if (err == Q_EAGAIN) {
+        note_usage(router, &(struct script_usage){.ms = CATCH_UP_MS});
+    } else if (err != Q_OK) {
+        speculation_free(speculation);
+        return err;
+    }
+    *out_speculation = speculation;
+    return err;
+}
+
+/* So that another machine can be loaded from its engine. */
+static int commit_all_rows(struct machine *machine)
+{
+    machine->defers_own_rows = false;
+    const int err = machine_commit(machine);
+    machine->defers_own_rows = true;
+    return err;
+}
+
+int scripting_try_write(struct router *router,
+                        struct replica *replica,
+                        struct node_request *request,
+                        uint64_t limit)
+{
+    if (request_needs_evaluation(&request->request)) {
+        return Q_OK; /* Its evaluation is metered. */
+    }
+    struct speculation *speculation = NULL;
+    const int err = speculate(router, replica, &speculation);
+    if (err == Q_EAGAIN) {
+        put_off(router, request);
+        return err;
+    }
+    /* The real machine reports storage errors. */
+    return err != Q_OK || commit_all_rows(&speculation->machine) != Q_OK ||
+                   speculation_fits(speculation, replica, payload_bytes(request->payload), limit)
+               ? Q_OK
+               : Q_ENOMEM;
+}
+
+/* Returns NULL if a replica could not decode the entry. */
+static struct payload *encode_entry(struct node_context *ctx, const struct request *entry)
+{
+    if (!request_is_well_formed(entry, ctx->args)) {
+        return NULL;
+    }
+    struct payload *payload = payload_new(request_encoded_size(entry));
+    struct writer w = writer_of(payload->data, payload->size);
+    request_encode(entry, &w);
+    return payload;
+}
+
+static void take_spares(struct router *router, struct evaluation *evaluation)
+{
+    evaluation->reply = buf_take_spare(&router->scripting->spare_reply);
+    evaluation->writes = buf_take_spare(&router->scripting->spare_writes);
+}
+
+/* In place of evaluation_deinit. */
+static void leave_spares(struct router *router, struct evaluation *evaluation)
+{
+    buf_leave_spare(&evaluation->reply, &router->scripting->spare_reply, SPARE_SIZE_MAX);
+    buf_leave_spare(&evaluation->writes, &router->scripting->spare_writes, SPARE_SIZE_MAX);
+}
+
+static void sample_keys(struct router *router,
+                        const struct request *request,
+                        struct evaluation *evaluation)
+{
+    if (--router->key_stats.scripts_left == 0) {
+        key_sets_sample_script(router, request, evaluation);
+    }
+}
+
+/* `request` is NULL across shards, where the coordinator keeps the times. */
+static void note_evaluation(struct router *router,
+                            struct node_request *request,
+                            const struct evaluation *evaluation)
+{
+    if (evaluation->note_key != NULL) {
+        const struct script_context *asking = evaluation->host->context;
+        key_sets_end_sample(router, asking->keyspace);
+    }
+    note_usage(router, &evaluation->usage);
+    timing_note_execution(router, request, evaluation->usage.ms);
+    timing_note_heaviest(evaluation->machine, request);
+    if (evaluation->usage.ms > router->ctx->options.election_min_ms) {
+        busy_note_own(router->ctx);
+    }
+}
+
+void script_note_keys(struct router *router, const struct evaluation *evaluation)
+{
+    const struct script_context *asking = evaluation->host->context;
+    if (evaluation->is_cross_slot && !evaluation->host->has_several_shards) {
+        keyspace_note_cross_slot(router, asking->keyspace);
+    }
+}
+
+/* Q_OK stands for an entry that is malformed. */
+static void fail_write(struct router *router, struct node_request *request, int err)
+{
+    if (err == Q_EAGAIN) {
+        put_off(router, request);
+        return;
+    }
+    if (err == Q_ECORRUPT && request_is_remote(request)) {
+        forward_reply_retry(router, request); /* This node stops; the next leader can run it. */
+    } else {
+        request_refuse(router, request, "ERR",
+                       err == Q_OK ? "this request is malformed; nothing was done"
+                                   : "storage: a read failed; nothing was done");
+    }
+    node_judge_read(router->ctx, err);
+}
+
+struct payload *script_conclude_write(struct router *router,
+                                      struct node_request *request,
+                                      const struct evaluation *evaluation,
+                                      const struct request *entry,
+                                      int err)
+{
+    const bool is_turned_away = err == Q_OK && evaluation->is_turned_away;
+    struct payload *payload =
+        err == Q_OK && !is_turned_away ? encode_entry(router->ctx, entry) : NULL;
+    script_note_keys(router, evaluation);
+    if (request == NULL) {
+        node_judge_read(router->ctx, err);
+    } else if (is_turned_away) {
+        request_finish(router, request, buf_bytes(&evaluation->reply));
+    } else if (payload == NULL) {
+        fail_write(router, request, err);
+    }
+    return payload;
+}
+
+Q_NOINLINE struct payload *scripting_evaluate(struct router *router,
+                                              struct replica *replica,
+                                              struct node_request *request,
+                                              hlc_time *stamp)
+{
+    const struct request *decoded = &request->request;
+    if (!may_run(router, request, decoded)) {
+        return NULL;
+    }
+    struct sandbox *sandbox = request_has_script(decoded) ? sandbox_for(router) : NULL;
+    struct speculation *speculation = NULL;
+    int err = speculate(router, replica, &speculation);
+    if (err != Q_OK) {
+        fail_write(router, request, err);
+        return NULL;
+    }
+    struct script_context asking = {
+        .router = router, .replica = replica, .speculation = speculation};
+    const struct evaluation_host host = script_host_of(&asking, decoded);
+    const struct script_slice slice = long_scripts_direct_slice(router, decoded, 0);
+    struct evaluation evaluation = {
+        .sandbox = sandbox, .machine = &speculation->machine, .host = &host, .usage.slice = &slice};
+    take_spares(router, &evaluation);
+    sample_keys(router, decoded, &evaluation);
+    struct request entry = {0};
+    struct payload *payload = NULL;
+    *stamp = *stamp > replica->raft.last_hlc ? *stamp : replica->raft.last_hlc + 1;
+    err = evaluate_write(&evaluation, decoded, *stamp, &entry);
+    note_evaluation(router, request, &evaluation);
+    if (err != Q_OK || !evaluation.usage.is_interrupted) {
+        entry.flags |= recent_messages_entry_flags(replica);
+        payload = script_conclude_write(router, request, &evaluation, &entry, err);
+    } else if (!long_scripts_take_write(router, &(struct overrun){replica, request, &evaluation},
+                                        speculation, *stamp)) {
+        try_later(router, request);
+    }
+    leave_spares(router, &evaluation);
+    return payload;
+}
+
+Q_NOINLINE void scripting_read(struct router *router,
+                               struct replica *replica,
+                               struct node_request *request,
+                               const struct request *decoded)
+{
+    if (!may_run(router, request, decoded)) {
+        return;
+    }
+    struct script_context asking = {.router = router, .replica = replica};
+    const struct evaluation_host host = script_host_of(&asking, &request->request);
+    const struct script_slice slice = long_scripts_direct_slice(router, decoded, 0);
+    struct evaluation evaluation = {.sandbox = sandbox_for(router),
+                                    .machine = &replica->machine,
+                                    .host = &host,
+                                    .usage.slice = &slice};
+    take_spares(router, &evaluation);
+    sample_keys(router, decoded, &evaluation);
+    uint64_t due_ms = 0;
+    fetching_begin_read(router, request);
+    const int err = evaluate_read(&evaluation, decoded, request->read_now_ms, &due_ms);
+    note_evaluation(router, request, &evaluation);
+    router->read_bytes += buf_size(&evaluation.reply);
+    script_note_keys(router, &evaluation);
+    const bool waits = fetching_end_read(router, replica, request) ||
+                       (err == Q_OK && expiring_wait(replica, request, due_ms));
+    if (!waits && err == Q_OK && evaluation.usage.is_interrupted) {
+        long_scripts_take_read(router, &(struct overrun){replica, request, &evaluation});
+    } else if (!waits) {
+        request_finish(router, request, buf_bytes(&evaluation.reply));
+    }
+    leave_spares(router, &evaluation);
+    node_judge_read(router->ctx, err);
+}
+
+/* A group waits only for the texts of its first member. */
+static void defer_members_without_text(struct router *router,
+                                       struct workspace *workspace,
+                                       size_t at)
+{
+    while (workspace_next_request(workspace, &at)) {
+        struct request decoded;
+        const int err = request_decode(workspace->request, &decoded, router->ctx->args);
+        Q_CHECK(err == Q_OK);
+        if (!script_texts_are_ready(router->scripting->texts, &decoded)) {
+            workspace->group->members[at - 1].state = MEMBER_DEFERRED;
+        }
+    }
+}
+
+bool scripting_run_in(struct router *router,
+                      keyspace_id keyspace,
+                      struct workspace *workspace,
+                      struct workspace_scratch *scratch,
+                      enum run_result *out_result)
+{
+    if (workspace->long_script != NULL) {
+        return long_scripts_collect(workspace, out_result);
+    }
+    size_t at = 0;
+    (void)workspace_next_request(workspace, &at); /* An empty group runs nothing. */
+    struct request decoded;
+    const int err = request_decode(workspace->request, &decoded, router->ctx->args);
+    Q_CHECK(err == Q_OK);
+    struct script_texts *texts = scripting_of(router)->texts;
+    if (is_spent(router) || !script_texts_are_ready(texts, &decoded)) {
+        return false;
+    }
+    if (workspace->is_long) {
+        long_scripts_take_workspace(router, keyspace, workspace);
+        return false;
+    }
+    struct script_context asking = {.router = router, .keyspace = keyspace};
+    const struct evaluation_host host = script_host_of(&asking, &decoded);
+    const struct script_slice slice = long_scripts_direct_slice(router, &decoded, workspace->claim);
+    struct evaluation evaluation = {
+        .sandbox = sandbox_for(router), .host = &host, .usage.slice = &slice};
+    defer_members_without_text(router, workspace, at);
+    *out_result = workspace_run(workspace, &evaluation, scratch);
+    workspace->is_long = evaluation.usage.is_interrupted;
+    note_evaluation(router, NULL, &evaluation);
+    script_note_keys(router, &evaluation);
+    evaluation_deinit(&evaluation);
+    return !workspace->is_long;
+}

@@ -1,0 +1,49 @@
+/* Scripts in the request path (docs/internals/scripts.md).
+ *
+ * A leader runs a script when it would propose it, on a speculation of its shard, and proposes the
+ * effects instead. So scripts and other writes keep their order, and none waits for a commit.
+ */
+#ifndef Q_NODE_ROUTER_SCRIPTS_SCRIPTING_H
+#define Q_NODE_ROUTER_SCRIPTS_SCRIPTING_H
+
+#include "db/cross_shard/workspace.h"
+#include "node/router/request/requests.h"
+
+struct scripting;
+
+/* NULL is fine. */
+void scripting_free(struct scripting *scripting);
+/* The setting script-time-ms. */
+uint32_t scripting_time_limit_ms(const struct node_context *ctx);
+/* First and last in a turn. */
+void scripting_begin_turn(struct router *router);
+void scripting_end_turn(struct router *router);
+
+/* Takes a request for the script registry or the function libraries; false for any other. */
+bool scripting_submit(struct router *router, struct node_request *request);
+/* The entry for a write that needs evaluation, to be proposed at once with *stamp, which
+ * may be raised. The caller owns it. NULL: the request was refused, will be tried again, or goes on
+ * as a long script. */
+struct payload *scripting_evaluate(struct router *router,
+                                   struct replica *replica,
+                                   struct node_request *request,
+                                   hlc_time *stamp);
+/* Tries a write out on the state at the end of the log. Q_OK; Q_ENOMEM: it needs more memory than
+ * `limit`; Q_EAGAIN: that state is not ready, and the request was parked. */
+int scripting_try_write(struct router *router,
+                        struct replica *replica,
+                        struct node_request *request,
+                        uint64_t limit);
+/* Serves OP_SCRIPT_RO from the applied state, or has it tried again. */
+void scripting_read(struct router *router,
+                    struct replica *replica,
+                    struct node_request *request,
+                    const struct request *decoded);
+/* workspace_run of a request with scripts. False: it is to be tried again later. */
+bool scripting_run_in(struct router *router,
+                      keyspace_id keyspace,
+                      struct workspace *workspace,
+                      struct workspace_scratch *scratch,
+                      enum run_result *out_result);
+
+#endif

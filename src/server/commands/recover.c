@@ -1,0 +1,381 @@
+/* `quorate recover ...`: flags, and who is asked whether it is really lost. */
+#include "server/recover/recover.h"
+
+#include "base/check.h"
+#include "base/os/buf.h"
+#include "cli/connect/cli_tls.h"
+#include "core/cluster/processes.h"
+#include "server/commands/commands.h"
+#include "server/recover/address_probe.h"
+
+#include <string.h>
+#include <sys/stat.h>
+
+#define DATA_DIR(help)                                                                             \
+    {                                                                                              \
+        "data-dir", OPTION_TEXTS, false, "", help, 0, 0, NULL                                      \
+    }
+#define FORCE                                                                                      \
+    {                                                                                              \
+        "force", OPTION_SWITCH, false, "false",                                                    \
+            "continue even if a lost node may be running; that node may keep serving the old "     \
+            "cluster beside the new one",                                                          \
+            0, 0, NULL                                                                             \
+    }
+#define TIMEOUT                                                                                    \
+    {                                                                                              \
+        "timeout-ms", OPTION_NUMBER, false, "1000", "how long to wait for each lost node", 1,      \
+            600000, NULL                                                                           \
+    }
+/* clang-format off */
+#define TLS_FILES                                                                                  \
+    {"tls-ca", OPTION_PATH, false, "", "CA of the nodes; default $QUORATE_TLS_CA", 0, 0, NULL},    \
+    {"tls-cert", OPTION_PATH, false, "",                                                           \
+     "a node's certificate, to ask who has a lost node's address; default $QUORATE_TLS_CERT", 0,   \
+     0, NULL},                                                                                     \
+    {"tls-key", OPTION_PATH, false, "",                                                            \
+     "private key of that certificate; default $QUORATE_TLS_KEY", 0, 0, NULL}
+/* clang-format on */
+
+static const struct option_spec plan_specs[] = {
+    DATA_DIR("a surviving data directory; may be repeated"),
+    {"output", OPTION_CHOICE, false, "table", "output format, also -o; `recover apply` reads json",
+     0, 0, "table|json|plain"},
+    TIMEOUT,
+    TLS_FILES,
+    FORCE,
+};
+static const struct option_spec apply_specs[] = {
+    DATA_DIR("a data directory to change; may be repeated"),
+    {"output", OPTION_CHOICE, false, "table", "output format, also -o", 0, 0, "table"},
+    TIMEOUT,
+    TLS_FILES,
+    FORCE,
+};
+
+#define COUNT(specs) (sizeof(specs) / sizeof(specs)[0])
+
+static const struct option_table plan_options = {
+    .command = "recover plan",
+    .purpose =
+        "Reports what the surviving data directories hold and what would be lost; changes nothing.",
+    .examples = "  quorate recover plan --data-dir /var/lib/quorate\n"
+                "  quorate recover plan --data-dir /var/lib/quorate -o json > a.json  # on each\n"
+                "  quorate recover plan a.json b.json -o json > plan.json\n",
+    .specs = plan_specs,
+    .count = COUNT(plan_specs),
+    .flags_only = true,
+    .operands = "[REPORT...]",
+    .operands_max = OPTION_OPERANDS_MAX,
+};
+
+static const struct option_table apply_options = {
+    .command = "recover apply",
+    .purpose = "Turns the surviving data directories into a new cluster, following a plan.",
+    .examples = "  quorate recover apply --data-dir /var/lib/quorate plan.json\n",
+    .specs = apply_specs,
+    .count = COUNT(apply_specs),
+    .flags_only = true,
+    .operands = "PLAN",
+    .operands_min = 1,
+    .operands_max = 1,
+};
+
+/* ---- who is really lost ---- */
+
+/* Would they and the directories together be a majority of a group that is to be forced? */
+static bool have_majority(const struct recover_case *all,
+                          const struct rescue_group *group,
+                          const node_id *answering,
+                          size_t count)
+{
+    struct raft_tally there[CLUSTER_NODES_MAX];
+    const struct rescue_row *row = NULL;
+    size_t there_count = 0;
+    for (size_t i = 0; i < all->count; i++) {
+        there[there_count++] = (struct raft_tally){.id = all->surveys[i].self, .value = 1};
+        if (all->surveys[i].self == group->source) {
+            row = rescue_survey_row(&all->surveys[i], group->group);
+        }
+    }
+    for (size_t i = 0; i < count; i++) {
+        if (cluster_map_node(all->plan.map, answering[i]) == NULL) {
+            there[there_count++] = (struct raft_tally){.id = answering[i], .value = 1};
+        }
+    }
+    return group->fate == RESCUE_FORCED && row != NULL &&
+           raft_configuration_agreed(&row->members, there, there_count) > 0;
+}
+
+static bool any_has_majority(const struct recover_case *all, const node_id *answering, size_t count)
+{
+    for (size_t i = 0; i < all->plan.group_count; i++) {
+        if (have_majority(all, &all->plan.groups[i], answering, count)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The occupants of the lost nodes' addresses that are, or may be, members of the old cluster, or of
+ * one that an earlier recovery has made of it. */
+struct obstacles {
+    node_id members[CLUSTER_NODES_MAX];
+    size_t member_count;
+    size_t unknown_count;
+    size_t foreign_count;
+    struct buf names; /* Owned. */
+};
+
+static void ask_address(const struct recover_case *all,
+                        const struct cluster_node *lost,
+                        struct obstacles *obstacles)
+{
+    const struct occupant occupant = occupant_ask(lost->peer.text, all->client->timeout_ms);
+    const char *separator = buf_size(&obstacles->names) > 0 ? ", " : "";
+    const char *other = NULL;
+    switch (occupant.kind) {
+    case OCCUPANT_NONE:
+        cluster_complain(all->client, "node %u counts as lost: %s", lost->id, occupant.reason);
+        return;
+    case OCCUPANT_UNKNOWN:
+        obstacles->unknown_count++;
+        buf_append_format(&obstacles->names, "%snode %u (%s) or whoever has its address (%s)",
+                          separator, lost->id, lost->peer.text, occupant.reason);
+        return;
+    case OCCUPANT_OTHER_PROGRAM: other = "another program"; break;
+    case OCCUPANT_EMPTY_NODE: other = "a node with an empty data directory"; break;
+    case OCCUPANT_MEMBER:
+        if (occupant.cluster_id == all->plan.map->cluster_id) {
+            other = "a node of the recovered cluster";
+        } else if (occupant.cluster_id != all->plan.former_id) {
+            /* An id does not show which cluster it was recovered from. */
+            obstacles->foreign_count++;
+            buf_append_format(&obstacles->names, "%sa node of another cluster (%016llx) at %s",
+                              separator, (unsigned long long)occupant.cluster_id, lost->peer.text);
+            return;
+        }
+        break;
+    }
+    if (other != NULL) {
+        cluster_complain(all->client, "node %u counts as lost: %s answers at %s", lost->id, other,
+                         lost->peer.text);
+        return;
+    }
+    /* It may be a replacement that the surviving directories have not heard of. */
+    obstacles->members[obstacles->member_count++] = occupant.id;
+    buf_append_format(&obstacles->names, "%snode %u (%s)", separator, occupant.id, lost->peer.text);
+}
+
+static const char *advice_on(const struct recover_case *all, const struct obstacles *obstacles)
+{
+    if (any_has_majority(all, obstacles->members, obstacles->member_count)) {
+        return ", and with these directories that is a majority: nothing is lost. Start the nodes "
+               "that are stopped";
+    }
+    if (obstacles->foreign_count > 0) {
+        return ", so this cluster may have been recovered already, and a second recovery would "
+               "serve beside the first. If so, join that cluster with an empty directory. If it is "
+               "unrelated, --force goes on";
+    }
+    if (obstacles->unknown_count == 0) {
+        return ", so it is not lost. Stop it, and give its directory, too: it may hold more than "
+               "these";
+    }
+    return ", so it may not be lost. With TLS, give a node's --tls-ca, --tls-cert and --tls-key. "
+           "Otherwise stop it, and give its directory, too, if it has data. If somebody else has "
+           "the address now, --force goes on without it";
+}
+
+/* Asks at the address of each node that is to be given up. CLI_OK when no member of the old cluster
+ * can be there, or it is forced. */
+static enum cli_exit expect_lost(const struct recover_case *all, bool is_forced)
+{
+    if (all->surveys[0].is_removed) {
+        return CLI_OK; /* Its former cluster goes on, and is not affected. */
+    }
+    const struct cluster_map *map = all->plan.old_map;
+    struct obstacles obstacles = {0};
+    for (size_t i = 0; i < map->node_count; i++) {
+        if (cluster_map_node(all->plan.map, map->nodes[i].id) == NULL) {
+            ask_address(all, &map->nodes[i], &obstacles);
+        }
+    }
+    const struct bytes names = buf_bytes(&obstacles.names);
+    if (names.size > 0 && is_forced) {
+        cluster_complain(all->client,
+                         "forced although there is an answer from %.*s: whoever it is must not "
+                         "serve this cluster any more",
+                         (int)names.size, (const char *)names.data);
+    } else if (names.size > 0) {
+        cluster_complain(all->client, "refused: there is an answer from %.*s%s", (int)names.size,
+                         (const char *)names.data, advice_on(all, &obstacles));
+    }
+    buf_deinit(&obstacles.names);
+    return names.size == 0 || is_forced ? CLI_OK : CLI_ERROR;
+}
+
+/* Without these flags the environment decides, and unreadable files matter only if somebody has to
+ * be asked. */
+static enum cli_exit configure_tls(const struct options *options,
+                                   const struct cluster_client *client)
+{
+    const struct cli_tls tls = {.ca = options_text(options, "tls-ca"),
+                                .cert = options_text(options, "tls-cert"),
+                                .key = options_text(options, "tls-key")};
+    const bool has_flag = tls.ca[0] != '\0' || tls.cert[0] != '\0' || tls.key[0] != '\0';
+    char error[600];
+    if (has_flag && !cli_tls_configure(&tls, error, sizeof error)) {
+        cluster_complain(client, "%s", error);
+        return CLI_USAGE;
+    }
+    return CLI_OK;
+}
+
+/* The cells of a process share a disk: one that is missing was forgotten rather than lost. */
+static enum cli_exit expect_all_cells(const struct recover_case *all)
+{
+    const struct cluster_map *map = all->plan.old_map;
+    for (size_t i = 0; i < map->node_count; i++) {
+        const node_id id = map->nodes[i].id;
+        for (size_t j = 0; j < all->count && cluster_map_node(all->plan.map, id) == NULL; j++) {
+            if (cluster_same_process(map, id, all->surveys[j].self)) {
+                cluster_complain(all->client,
+                                 "refused: node %u is a cell of the same process as node %u. Give "
+                                 "the directory of each cell (--data-dir DIR --data-dir DIR/cell-2 "
+                                 "...), or --force if it is lost",
+                                 id, all->surveys[j].self);
+                return CLI_ERROR;
+            }
+        }
+    }
+    return CLI_OK;
+}
+
+/* ---- commands ---- */
+
+/* The at-th directory of --data-dir; false at the end. */
+static bool next_directory(const struct options *options, size_t at, char out[RECOVER_PATH_MAX])
+{
+    const char *text = NULL;
+    size_t size = 0;
+    if (!options_is_set(options, "data-dir") ||
+        !options_texts(options, "data-dir", at, &text, &size)) {
+        return false;
+    }
+    (void)snprintf(out, RECOVER_PATH_MAX, "%.*s", (int)size, text);
+    return true;
+}
+
+static enum cli_exit collect(struct recover_case *all, const struct options *options)
+{
+    char path[RECOVER_PATH_MAX];
+    enum cli_exit result = CLI_OK;
+    for (size_t i = 0; result == CLI_OK && next_directory(options, i, path); i++) {
+        result = recover_add_directory(all, path);
+    }
+    for (size_t i = 0; result == CLI_OK && i < options->operand_count; i++) {
+        result = recover_add_report(all, options->operands[i]);
+    }
+    if (result == CLI_OK && all->count == 0) {
+        cluster_complain(all->client,
+                         "nothing to look at: name the directories that are left with --data-dir, "
+                         "or reports of them");
+        result = CLI_USAGE;
+    }
+    return result;
+}
+
+static enum cli_exit run_plan(const struct options *options, const struct cluster_client *client)
+{
+    struct recover_case *all = recover_case_new(client);
+    enum cli_exit result = configure_tls(options, client);
+    if (result == CLI_OK) {
+        result = collect(all, options);
+    }
+    if (result == CLI_OK) {
+        result = recover_decide(all);
+    }
+    if (result == CLI_OK && !options_switch(options, "force")) {
+        result = expect_all_cells(all);
+    }
+    if (result == CLI_OK) {
+        result = expect_lost(all, options_switch(options, "force"));
+    }
+    if (result == CLI_OK) {
+        switch (client->output) {
+        case CLI_TABLE: recover_print_table(all, client->out); break;
+        case CLI_JSON: recover_print_json(all, client->out); break;
+        case CLI_PLAIN: recover_print_plain(all, client->out); break;
+        }
+    }
+    recover_case_free(all);
+    return result;
+}
+
+/* The plan is one that this program would make, and worth it. */
+static enum cli_exit check_plan(const struct recover_case *all, const char *path)
+{
+    if (all->plan.hash != all->named_plan) {
+        cluster_complain(
+            all->client,
+            "%s says plan %016llx, but its surveys lead to %016llx: it was changed, or made by "
+            "another version of this program. Create it again with this version",
+            path, (unsigned long long)all->named_plan, (unsigned long long)all->plan.hash);
+        return CLI_ERROR;
+    }
+    if (recover_is_needless(all)) {
+        cluster_complain(all->client,
+                         "refused: every group still has its majority on these disks. Start the "
+                         "nodes as they are; quorate member replace gives the lost ones' places to "
+                         "others");
+        return CLI_ERROR;
+    }
+    return CLI_OK;
+}
+
+static enum cli_exit run_apply(const struct options *options, const struct cluster_client *client)
+{
+    char path[RECOVER_PATH_MAX];
+    if (!next_directory(options, 0, path)) {
+        cluster_complain(client, "--data-dir says which directory is to be changed");
+        return CLI_USAGE;
+    }
+    struct recover_case *all = recover_case_new(client);
+    enum cli_exit result = configure_tls(options, client);
+    if (result == CLI_OK) {
+        result = recover_add_report(all, options->operands[0]);
+    }
+    if (result == CLI_OK) {
+        result = recover_decide(all);
+    }
+    if (result == CLI_OK) {
+        result = check_plan(all, options->operands[0]);
+    }
+    if (result == CLI_OK) {
+        result = expect_lost(all, options_switch(options, "force"));
+    }
+    for (size_t i = 0; result == CLI_OK && next_directory(options, i, path); i++) {
+        result = recover_apply_to(all, path);
+    }
+    recover_case_free(all);
+    return result;
+}
+
+static const struct subcommand subcommands[] = {
+    {"plan", &plan_options, run_plan},
+    {"apply", &apply_options, run_apply},
+};
+
+const struct subcommands recover_command = {
+    .name = "recover",
+    .purpose = "Rebuilds a cluster that has permanently lost a majority of its disks.",
+    .subcommands = subcommands,
+    .count = COUNT(subcommands),
+};
+
+int recover_main(int argc, char *const *argv, char *const *environment)
+{
+    (void)umask(077); /* As serve does, for the files of RocksDB. */
+    return subcommand_run(&recover_command, argc, argv, environment);
+}

@@ -1,0 +1,33 @@
+/* `quorate status`: its flags. The work is done in cli/admin/status. */
+#include "cli/admin/status.h"
+
+#include "server/commands/commands.h"
+
+static const struct option_spec specs[] = {
+    HTTP_CLUSTER_OPTIONS,
+    {"output", OPTION_CHOICE, false, "table", "output format, also -o", 0, 0, "table|json|plain"},
+    {"timeout-ms", OPTION_NUMBER, false, "5000", "how long to wait for the answer", 1, 600000,
+     NULL},
+};
+
+const struct option_table status_options = {
+    .command = "status",
+    .purpose = "Shows the nodes, the leaders of shards, and the progress of replicas.",
+    .examples = "  quorate status\n"
+                "  quorate status --url http://db1,db2,db3 -o json\n",
+    .specs = specs,
+    .count = sizeof specs / sizeof specs[0],
+    .flags_only = true,
+};
+
+static enum cli_exit run(const struct options *options, const struct cluster_client *client)
+{
+    (void)options;
+    return status_run(client);
+}
+
+int status_main(int argc, char *const *argv, char *const *environment)
+{
+    const struct subcommand command = {.name = "status", .table = &status_options, .run = run};
+    return subcommand_run_one(&command, argc, argv, environment);
+}

@@ -1,0 +1,54 @@
+/* `quorate upgrade ...`: flags. The work is done in cli/admin/upgrade. */
+#include "cli/admin/upgrade.h"
+
+#include "server/commands/commands.h"
+
+static const struct option_spec specs[] = {SUBCOMMAND_OPTIONS};
+
+static const struct option_table upgrade_status_options = {
+    .command = "upgrade status",
+    .purpose = "Shows the cluster version, and the version that each node supports.",
+    .examples = "  quorate upgrade status\n",
+    .specs = specs,
+    .count = sizeof specs / sizeof specs[0],
+    .flags_only = true,
+};
+
+static const struct option_table finalize_options = {
+    .command = "upgrade finalize",
+    .purpose = "Enables the new cluster version once all nodes support it; no rollback afterwards.",
+    .examples = "  quorate upgrade finalize\n",
+    .specs = specs,
+    .count = sizeof specs / sizeof specs[0],
+    .flags_only = true,
+};
+
+static enum cli_exit run_status(const struct options *options, const struct cluster_client *client)
+{
+    (void)options;
+    return upgrade_status(client);
+}
+
+static enum cli_exit run_finalize(const struct options *options,
+                                  const struct cluster_client *client)
+{
+    (void)options;
+    return upgrade_finalize(client);
+}
+
+static const struct subcommand subcommands[] = {
+    {"status", &upgrade_status_options, run_status},
+    {"finalize", &finalize_options, run_finalize},
+};
+
+const struct subcommands upgrade_command = {
+    .name = "upgrade",
+    .purpose = "Rolling upgrades: restart each node with the new release, then finalize.",
+    .subcommands = subcommands,
+    .count = sizeof subcommands / sizeof subcommands[0],
+};
+
+int upgrade_main(int argc, char *const *argv, char *const *environment)
+{
+    return subcommand_run(&upgrade_command, argc, argv, environment);
+}

@@ -1,0 +1,287 @@
+#include "server/directory/storage_watch.h"
+
+#include "base/min_max.h"
+#include "base/os/clock.h"
+#include "base/os/log.h"
+#include "node/background/pacer.h"
+#include "node/groups/disk_space.h"
+#include "node/raft/log/log_sender.h"
+#include "server/server_private.h"
+#include "store/rocks/full_compaction_backoff.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <sys/statvfs.h>
+
+#define MIB ((uint64_t)1024 * 1024)
+
+/* Of the reserve, for writes under way and for deletions; less on a disk of under four times that.
+ */
+#define RESERVE_BASE (32 * MIB)
+/* The largest compaction: of level 0, in multiples of the table's memory, or of another level. */
+#define LEVEL_0_TABLES 8
+#define COMPACTION_MAX (2 * ROCKS_COMPACTION_SIZE_MAX)
+/* A smaller database is cheap to rewrite, and a large level 0 would multiply its size. */
+#define BATCHING_SIZE_MIN (512 * MIB)
+
+/* RocksDB's numbers are behind its mutex. */
+#define LOOK_US        100000
+#define LOOK_FACTOR    50
+#define DELETION_US    1000000
+#define LOG_SHRINK_MIN (4 * MIB)
+#define IDLE_AFTER_MS  20000
+/* Deletions are flushed early when they free so much; when space is needed, whatever they free. */
+#define FREED_MIN      MIB
+#define FREED_PART     16 /* Of the data, on a busy node. */
+#define FLUSH_EVERY_MS 1000
+/* When space has been short for so long, the estimates of garbage may have missed some. */
+#define THOROUGH_AFTER_MS 5000
+
+/* What a compaction may write before it frees its input. */
+static uint64_t compaction_need(const struct server *server, uint64_t data)
+{
+    return min_u64(data, max_u64(COMPACTION_MAX, LEVEL_0_TABLES * server->config.table_memory));
+}
+
+/* On a disk that is tight, it matters which files are there only until a compaction or a flush has
+ * ended. They change fast, so they are looked at as often as that is cheap. */
+static void look(struct server *server, uint64_t flushes)
+{
+    struct storage_watch *watch = &server->storage;
+    const uint64_t now_us = clock_monotonic_us();
+    if (now_us < watch->look_at_us && flushes == watch->looked_at_flushes) {
+        return;
+    }
+    watch->look_at_us = now_us + LOOK_US;
+    watch->looked_at_flushes = flushes;
+    watch->looked_at_free = watch->free;
+    watch->rocks = rocks_usage(server->rocks);
+    watch->knows_backlog = false;
+    watch->files = (struct rocks_files){0};
+    if (watch->free < 3 * compaction_need(server, UINT64_MAX)) {
+        char path[sizeof server->config.data_directory + 8];
+        (void)snprintf(path, sizeof path, "%s/db", server->config.data_directory);
+        watch->files = rocks_files_in(path);
+        watch->look_at_us =
+            now_us + min_u64(LOOK_US, LOOK_FACTOR * (clock_monotonic_us() - now_us));
+    }
+    if (watch->rocks.is_compacting) {
+        watch->compacted_at_us = now_us;
+    }
+}
+
+/* What a compaction occupies and will give back: its output, or for a moment after its end its
+ * input. Space that has become free since the last look may be just that. */
+static uint64_t compacting_size(const struct server *server)
+{
+    const struct storage_watch *watch = &server->storage;
+    const uint64_t gained = minus_u64(watch->free, watch->looked_at_free);
+    const uint64_t unused = minus_u64(watch->files.tables, watch->rocks.size + gained);
+    return clock_monotonic_us() < watch->compacted_at_us + DELETION_US ? unused : 0;
+}
+
+static struct disk_usage measure(void *context)
+{
+    struct server *server = context;
+    struct storage_watch *watch = &server->storage;
+    struct statvfs status;
+    if (statvfs(server->config.data_directory, &status) != 0 || status.f_blocks == 0) {
+        return (struct disk_usage){.free = UINT64_MAX / 2}; /* The file system does not say. */
+    }
+    watch->total = (uint64_t)status.f_blocks * status.f_frsize;
+    watch->free = (uint64_t)status.f_bavail * status.f_frsize;
+    const struct table_stats table = table_stats(server->table);
+    look(server, table.flushes);
+    const uint64_t need_max = compaction_need(server, UINT64_MAX);
+    const uint64_t compacting = min_u64(compacting_size(server), need_max);
+    const uint64_t unwritten = minus_u64(table.unflushed, watch->files.flushing);
+    const uint64_t base = min_u64(RESERVE_BASE, watch->total / 4);
+    const uint64_t need = compaction_need(server, watch->rocks.size + table.unflushed);
+    const bool is_auto = server->config.disk_reserve == DISK_RESERVE_AUTO;
+    const uint64_t reserve = is_auto ? base + need : server->config.disk_reserve;
+    const uint64_t margin = min_u64(base, reserve) / 2;
+    return (struct disk_usage){.free = minus_u64(watch->free + compacting, unwritten),
+                               .reserve = reserve,
+                               .floor = min_u64(margin + need, reserve - margin),
+                               .data = watch->rocks.size,
+                               .unflushed = table.unflushed,
+                               .compacting = compacting,
+                               .margin = margin,
+                               .compaction_max = is_auto ? need_max : 0,
+                               .is_reclaiming = watch->rocks.is_reclaiming};
+}
+
+static uint64_t size_of(void *context, struct bytes from, struct bytes to)
+{
+    const struct server *server = context;
+    return rocks_size_of(server->rocks, from, to) + table_unflushed_size(server->table, from, to);
+}
+
+static bool is_stalled(void *context)
+{
+    const struct server *server = context;
+    return table_is_stalled(server->table);
+}
+
+static bool compactions_are_behind(void *context)
+{
+    struct server *server = context;
+    struct storage_watch *watch = &server->storage;
+    if (!watch->knows_backlog) {
+        watch->knows_backlog = true;
+        /* A compaction without rests delays clients, so beside them a reshard waits earlier. */
+        const bool is_strict = pacer_spares_clients(node_pacer(server->node->ctx));
+        watch->is_behind = watch->rocks.is_compacting && rocks_is_behind(server->rocks, is_strict);
+    }
+    return watch->is_behind;
+}
+
+bool storage_watch_is_tight(const struct server *server)
+{
+    struct statvfs status;
+    return statvfs(server->config.data_directory, &status) == 0 && status.f_blocks > 0 &&
+           (uint64_t)status.f_bavail * status.f_frsize < compaction_need(server, UINT64_MAX);
+}
+
+void storage_watch_start(struct server *server)
+{
+    server->storage =
+        (struct storage_watch){.thorough_at_ms = clock_monotonic_ms() + THOROUGH_AFTER_MS};
+    const struct disk_probe probe = {.context = server,
+                                     .measure = measure,
+                                     .size_of = size_of,
+                                     .is_stalled = is_stalled,
+                                     .compactions_are_behind = compactions_are_behind,
+                                     .log_shrink_min = LOG_SHRINK_MIN,
+                                     .idle_after_ms = IDLE_AFTER_MS};
+    node_watch_disk(server->node->groups, &probe);
+}
+
+/* Whether to flush although the table knows of no garbage. The wait doubles until a compaction has
+ * merged the small files that this creates. A compaction of all keys is repeated only after a
+ * flush, so the wait has the same cap as the pause between those. */
+static bool is_forced_flush_due(struct storage_watch *watch, bool is_short, uint64_t now_ms)
+{
+    const bool restarts = !is_short || watch->rocks.reclaims != watch->reclaims;
+    if (!restarts && now_ms < watch->forced_flush_at_ms) {
+        return false;
+    }
+    watch->reclaims = watch->rocks.reclaims;
+    const uint64_t doubled_ms = min_u64(2 * watch->forced_flush_wait_ms, THOROUGH_PAUSE_MAX_MS);
+    watch->forced_flush_wait_ms = max_u64(THOROUGH_AFTER_MS, restarts ? 0 : doubled_ms);
+    watch->forced_flush_at_ms = now_ms + watch->forced_flush_wait_ms;
+    return !restarts;
+}
+
+void storage_watch_reclaim(struct server *server)
+{
+    struct storage_watch *watch = &server->storage;
+    const struct disk_status status = node_disk_status(server->node->groups);
+    const bool is_short_here = disk_status_is_short(&status);
+    const bool needs_space = is_short_here || status.is_over_quota;
+    const bool is_tight = (status.usage.free + status.retained_bytes) / 2 < status.usage.reserve;
+    /* A peer that is short of space judges by this node's sizes whether the live data would fit. */
+    const bool has_short_peer = disk_space_has_short_peer(server->node->groups);
+    const bool stays_small = needs_space || is_tight || has_short_peer;
+    const bool is_short = is_short_here || (has_short_peer && status.is_idle);
+    const bool is_eager = needs_space || status.is_idle;
+    table_poll(server->table);
+    const char *filter_error = rocks_take_filter_error(server->rocks);
+    if (filter_error != NULL) {
+        log_event(LOG_WARN, "key_filter_failed", "reason=\"%s\"", filter_error);
+    }
+    const struct table_stats table = table_stats(server->table);
+    const uint64_t now_ms = clock_monotonic_ms();
+    const uint64_t freed_min = needs_space ? 1
+                               : is_eager  ? FREED_MIN
+                                           : max_u64(FREED_MIN, watch->rocks.size / FREED_PART);
+    if (!is_short) {
+        watch->thorough_at_ms = now_ms + THOROUGH_AFTER_MS;
+    }
+    const bool frees =
+        (is_eager || stays_small) && table.freed >= freed_min && now_ms >= watch->flush_at_ms;
+    if (status.usage.free > status.usage.compacting &&
+        (frees || is_forced_flush_due(watch, is_short && table.unflushed > 0, now_ms))) {
+        watch->flush_at_ms = now_ms + FLUSH_EVERY_MS;
+        (void)server->table->ops->flush(server->table, false); /* The next write fails, too. */
+    }
+    if (watch->total > 0) {
+        const bool is_batching =
+            !is_eager && !stays_small && watch->rocks.size >= BATCHING_SIZE_MIN;
+        rocks_reclaim(server->rocks,
+                      (struct reclaim_order){.is_eager = is_eager,
+                                             .needs_space = needs_space || is_tight,
+                                             .is_batching = is_batching,
+                                             .stays_small = stays_small,
+                                             .is_thorough = now_ms >= watch->thorough_at_ms,
+                                             .has_shortage = is_short_here || has_short_peer,
+                                             .free = status.usage.free,
+                                             .need = compaction_need(server, watch->rocks.size)});
+    }
+}
+
+static void print_quotas(const struct server *server, struct buf *out)
+{
+    const struct cluster_map *map = node_map(server->node->ctx);
+    metrics_family(out, "quorate_keyspace_quota_bytes", "gauge",
+                   "Quota of a keyspace that has one.");
+    for (size_t i = 0; map != NULL && i < map->keyspace_count; i++) {
+        if (map->keyspaces[i].quota > 0) {
+            buf_append_format(out, "quorate_keyspace_quota_bytes{keyspace=\"%s\"} %" PRIu64 "\n",
+                              map->keyspaces[i].name.text, map->keyspaces[i].quota);
+        }
+    }
+    metrics_family(out, "quorate_keyspace_size_bytes", "gauge",
+                   "Stored size of one replica of a keyspace.");
+    for (size_t i = 0; map != NULL && i < map->keyspace_count; i++) {
+        if (map->keyspaces[i].succeeds == KEYSPACE_NONE) {
+            buf_append_format(out, "quorate_keyspace_size_bytes{keyspace=\"%s\"} %" PRIu64 "\n",
+                              map->keyspaces[i].name.text,
+                              node_keyspace_size(server->node->groups, map->keyspaces[i].id));
+        }
+    }
+}
+
+/* The reserve of a very small disk grows with it. */
+static uint64_t needed_size(const struct storage_watch *watch, uint64_t missing)
+{
+    return missing + min_u64(missing, minus_u64(4 * RESERVE_BASE, watch->total)) * 2 / 5;
+}
+
+void storage_watch_print(const struct server *server, struct buf *out)
+{
+    const struct storage_watch *watch = &server->storage;
+    const struct disk_status status = node_disk_status(server->node->groups);
+    metrics_number(out, "quorate_disk_size_bytes", "gauge",
+                   "Size of the file system of the data directory.", (double)watch->total);
+    metrics_number(out, "quorate_disk_free_bytes", "gauge",
+                   "What is free there once everything in memory is flushed.",
+                   (double)status.usage.free);
+    metrics_number(out, "quorate_disk_reserve_bytes", "gauge",
+                   "With less free, this node has no room for writes that add data.",
+                   (double)status.usage.reserve);
+    metrics_number(out, "quorate_disk_needed_bytes", "gauge",
+                   "Further space that this node needs to be current and above its reserve.",
+                   (double)needed_size(watch, status.needed));
+    metrics_number(out, "quorate_disk_low", "gauge", "1 while it is below its reserve.",
+                   status.level != DISK_OK);
+    metrics_number(out, "quorate_background_disk_ratio", "gauge",
+                   "Share of the time in which background work may use the disk.",
+                   pacer_disk_percent(node_pacer(server->node->ctx), clock_monotonic_ms()) / 100.0);
+    metrics_number(out, "quorate_log_retained_bytes", "gauge",
+                   "Log kept on disk only for replicas that lag.", (double)status.retained_bytes);
+    metrics_number(out, "quorate_catch_up_bytes_total", "counter",
+                   "Entries read from the log on disk and sent to replicas that lag.",
+                   (double)log_sender_sent_bytes(server->node->groups));
+    metrics_number(out, "quorate_data_bytes", "gauge", "Size of the table files in db/.",
+                   (double)watch->rocks.size);
+    metrics_number(out, "quorate_data_garbage_bytes", "gauge",
+                   "Estimate of the deleted data in them, before compression.",
+                   (double)watch->rocks.garbage);
+    metrics_number(out, "quorate_data_reclaims_total", "counter",
+                   "Compactions that were run to give that space back.",
+                   (double)watch->rocks.reclaims);
+    metrics_number(out, "quorate_writes_without_space_total", "counter",
+                   "Writes that this node refused with NOSPACE.", (double)status.refusals);
+    print_quotas(server, out);
+}

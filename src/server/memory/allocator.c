@@ -1,0 +1,191 @@
+#include "server/memory/allocator.h"
+
+#include "base/os/buf.h"
+#include "base/os/heap.h"
+
+#include <jemalloc/jemalloc.h>
+#include <limits.h>
+#include <stdio.h>
+#include <sys/prctl.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+/* Null in builds with a sanitizer, which brings its own allocator. */
+#pragma weak mallctl
+
+/* Free pages go back to the kernel within this time; jemalloc's default is 10 s. */
+#define DECAY_MS      1000
+#define LOOK_EVERY_MS 50
+/* An empty buffer of the log or of a peer keeps at most this part of the budget. */
+#define KEPT_BUFFER_PART 256
+
+struct allocator_trimmer {
+    uv_check_t check;    /* Runs in every turn, and wakes no idle loop. */
+    uint64_t trim_above; /* 0 = there is no budget. */
+    unsigned arena;      /* Of the loop's thread. */
+    uint64_t look_at_ms;
+};
+
+/* All settings are advice: the node runs without them. */
+static void control(const char *name, ssize_t *value)
+{
+    if (mallctl != NULL) {
+        (void)mallctl(name, NULL, NULL, value, value != NULL ? sizeof *value : 0);
+    }
+}
+
+static void control_arena(unsigned arena, const char *setting, ssize_t *value)
+{
+    char name[64];
+    (void)snprintf(name, sizeof name, "arena.%u.%s", arena, setting);
+    control(name, value);
+}
+
+/* Arena 0 if jemalloc does not tell. */
+static unsigned ask_for_arena(const char *name)
+{
+    unsigned arena = 0;
+    size_t size = sizeof arena;
+    if (mallctl != NULL) {
+        (void)mallctl(name, &arena, &size, NULL, 0);
+    }
+    return arena;
+}
+
+static void look(uv_check_t *check)
+{
+    struct allocator_trimmer *trimmer = check->data;
+    const uint64_t now_ms = uv_now(check->loop);
+    if (now_ms < trimmer->look_at_ms) {
+        return;
+    }
+    trimmer->look_at_ms = now_ms + LOOK_EVERY_MS;
+    if (trimmer->trim_above == 0) {
+        control_arena(trimmer->arena, "decay", NULL); /* Else only allocations advance it. */
+    } else if (allocator_resident_size() > trimmer->trim_above) {
+        control_arena(MALLCTL_ARENAS_ALL, "purge", NULL);
+    }
+}
+
+static void closed(uv_handle_t *handle)
+{
+    heap_free(handle->data);
+}
+
+void allocator_take_own_arena(void)
+{
+    unsigned arena = ask_for_arena("arenas.create");
+    ssize_t never = SSIZE_MAX;
+    control_arena(arena, "oversize_threshold", &never);
+    if (mallctl != NULL) {
+        (void)mallctl("thread.arena", NULL, NULL, &arena, sizeof arena);
+    }
+}
+
+void allocator_disable_thread_cache(void)
+{
+    bool is_enabled = false;
+    if (mallctl != NULL) {
+        (void)mallctl("thread.tcache.enabled", NULL, NULL, &is_enabled, sizeof is_enabled);
+    }
+}
+
+void allocator_configure(uint64_t budget)
+{
+    if (budget == 0) {
+        allocator_take_own_arena();
+        return;
+    }
+    buf_limit_kept(budget / KEPT_BUFFER_PART);
+    ssize_t decay_ms = DECAY_MS;
+    control("arena.0.dirty_decay_ms", &decay_ms);
+    control("arenas.dirty_decay_ms", &decay_ms); /* Those of threads that start later. */
+    /* Transparent huge pages would fill the holes that trimming makes. */
+    (void)prctl(PR_SET_THP_DISABLE, 1UL, 0UL, 0UL, 0UL);
+}
+
+struct allocator_trimmer *allocator_trimmer_new(struct loop *loop, uint64_t budget)
+{
+    struct allocator_trimmer *trimmer = heap_alloc(sizeof *trimmer);
+    trimmer->trim_above = budget / 4 * 3;
+    trimmer->arena = ask_for_arena("thread.arena");
+    (void)uv_check_init(loop_uv(loop), &trimmer->check); /* Neither can fail. */
+    trimmer->check.data = trimmer;
+    (void)uv_check_start(&trimmer->check, look);
+    return trimmer;
+}
+
+void allocator_trimmer_free(struct allocator_trimmer *trimmer)
+{
+    if (trimmer != NULL) {
+        uv_close((uv_handle_t *)&trimmer->check, closed);
+    }
+}
+
+void allocator_release(void)
+{
+    control_arena(MALLCTL_ARENAS_ALL, "purge", NULL);
+}
+
+void allocator_set_short(bool is_short)
+{
+    ssize_t decay_ms = is_short ? 0 : DECAY_MS;
+    control_arena(ask_for_arena("thread.arena"), "dirty_decay_ms", &decay_ms);
+    allocator_release();
+}
+
+static uint64_t read_resident(bool counts_files)
+{
+    unsigned long long all = 0;
+    unsigned long long resident = 0;
+    unsigned long long files = 0;
+    FILE *file = fopen("/proc/self/statm", "re");
+    if (file == NULL) {
+        return 0;
+    }
+    const int found = fscanf(file, "%llu %llu %llu", &all, &resident, &files);
+    (void)fclose(file);
+    resident -= counts_files ? 0 : files;
+    return found == 3 ? resident * (uint64_t)sysconf(_SC_PAGESIZE) : 0;
+}
+
+uint64_t allocator_resident_size(void)
+{
+    return read_resident(true);
+}
+
+uint64_t allocator_anonymous_size(void)
+{
+    return read_resident(false);
+}
+
+static uint64_t microseconds_of(struct timeval time)
+{
+    return (uint64_t)time.tv_sec * 1000000 + (uint64_t)time.tv_usec;
+}
+
+struct process_usage allocator_process_usage(void)
+{
+    struct rusage used = {0};
+    (void)getrusage(RUSAGE_SELF, &used); /* It cannot fail for this process. */
+    const uint64_t resident = allocator_resident_size();
+    struct rusage thread = {0};
+    (void)getrusage(RUSAGE_THREAD, &thread); /* It cannot fail for this thread. */
+    const long pages = sysconf(_SC_PHYS_PAGES);
+    const uint64_t peak = (uint64_t)used.ru_maxrss * 1024;
+    ssize_t epoch = 1;
+    control("epoch", &epoch); /* Refreshes the statistics. */
+    size_t allocated = 0;
+    size_t size = sizeof allocated;
+    const bool is_known =
+        mallctl != NULL && mallctl("stats.allocated", &allocated, &size, NULL, 0) == 0;
+    return (struct process_usage){.allocated_bytes = is_known ? allocated : resident,
+                                  .resident_bytes = resident,
+                                  .resident_peak_bytes = peak > resident ? peak : resident,
+                                  .user_us = microseconds_of(used.ru_utime),
+                                  .system_us = microseconds_of(used.ru_stime),
+                                  .thread_user_us = microseconds_of(thread.ru_utime),
+                                  .thread_system_us = microseconds_of(thread.ru_stime),
+                                  .machine_bytes =
+                                      pages > 0 ? (uint64_t)pages * (uint64_t)getpagesize() : 0};
+}

@@ -1,0 +1,46 @@
+/* Keeps what malloc holds close to what is in use, in a process that has a memory budget.
+ *
+ * By default jemalloc keeps freed pages for 10 s, and those of an idle thread's arena until that
+ * thread allocates again. Meanwhile they count against the cgroup's limit.
+ *
+ * Sizes of 8 MiB or more are an exception. jemalloc takes them from a separate arena, and returns
+ * free ranges of that size at once, also those that smaller ones have merged into. The page faults
+ * of the next large command then cost more than copying its data does. So without a budget each
+ * event loop has one arena for all sizes, which keeps all free pages for 10 s.
+ */
+#ifndef Q_SERVER_MEMORY_ALLOCATOR_H
+#define Q_SERVER_MEMORY_ALLOCATOR_H
+
+#include "front/stats/metrics.h"
+#include "net/loop.h"
+
+struct allocator_trimmer;
+
+/* For the thread of a further event loop, in a process without a budget. */
+void allocator_take_own_arena(void);
+/* For a thread that is often idle. jemalloc keeps freed objects of up to 32 KiB for each thread,
+ * and only that thread's further allocations release them. */
+void allocator_disable_thread_cache(void);
+/* In the thread of the first event loop, before any other starts. */
+void allocator_configure(uint64_t budget);
+
+/* While the loop is busy and the process is near its budget, returns free pages to the kernel. When
+ * `budget` is 0, it returns those that have been kept long enough. The caller owns it. */
+struct allocator_trimmer *allocator_trimmer_new(struct loop *loop, uint64_t budget);
+/* Before loop_free. NULL is fine. */
+void allocator_trimmer_free(struct allocator_trimmer *trimmer);
+
+/* Returns all free pages to the kernel. */
+void allocator_release(void);
+/* The same. While `is_short`, this thread also returns each page as
+ * soon as it is freed. For a process with a budget. */
+void allocator_set_short(bool is_short);
+
+/* Bytes of the process that are in memory; 0 when the kernel does not tell. */
+uint64_t allocator_resident_size(void);
+/* The same without the pages of files, which the kernel can drop. */
+uint64_t allocator_anonymous_size(void);
+/* For INFO. */
+struct process_usage allocator_process_usage(void);
+
+#endif

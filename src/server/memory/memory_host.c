@@ -1,0 +1,173 @@
+#include "server/memory/memory_host.h"
+
+#include "net/listener/connection_memory.h"
+#include "server/memory/allocator.h"
+#include "server/server_private.h"
+#include "store/rocks/compaction_gate.h"
+
+#include <inttypes.h>
+
+/* This part of the budget is left to the program's own pages and to other threads. */
+#define HEADROOM_PART 16
+/* The least that a cell uses outside its accounts. */
+#define OTHER_MIN ((uint64_t)6 * 1024 * 1024)
+/* For so long after the process was close to its budget, it keeps no free pages. */
+#define NEAR_MS 5000
+
+static bool is_over(const struct memory_ledger *ledger, enum ledger_account_id id)
+{
+    return ledger->accounts[id].used > ledger_limit(ledger, id, UINT64_MAX);
+}
+
+/* Whether the rows are still being flushed that the table had when a claim began to wait. Later
+ * ones do not count, or steady writes would starve the claim. */
+static bool drain_table(struct server *server)
+{
+    struct memory_host *host = &server->memory;
+    const struct memory_ledger *ledger = &host->ledger;
+    if (ledger->accounts[LEDGER_COMPACTION].is_draining) {
+        host->flush_drain = 0; /* The table shrinks afterwards. */
+        return false;
+    }
+    if (ledger->draining_for == 0 ||
+        !(is_over(ledger, LEDGER_TABLE) || is_over(ledger, LEDGER_LOG))) {
+        return false;
+    }
+    const struct table_stats stats = table_stats(server->table);
+    if (host->flush_drain != ledger->drain_number) {
+        host->flush_drain = ledger->drain_number;
+        host->flush_goal = stats.flushes + stats.dirty_layers;
+        (void)server->table->ops->flush(server->table, false); /* A failure stays. */
+    }
+    atomic_store(&server->flush_thread.urgency.is_urgent, true);
+    return stats.flushes < host->flush_goal && stats.dirty_layers > 0;
+}
+
+/* A start applies entries before the event loop runs, so it waits here. */
+static void drain_for_start(struct server *server)
+{
+    const struct memory_ledger *ledger = &server->memory.ledger;
+    compaction_gate_drain(rocks_compaction_gate(server->rocks),
+                          ledger->accounts[LEDGER_COMPACTION].limit);
+    if (table_stats(server->table).unflushed > ledger->accounts[LEDGER_TABLE].limit) {
+        (void)server->table->ops->flush(server->table, true); /* A failure stays. */
+    }
+    allocator_release();
+}
+
+static void sync_accounts(void *context)
+{
+    struct server *server = context;
+    struct memory_host *host = &server->memory;
+    struct memory_ledger *ledger = &host->ledger;
+    struct ledger_account *accounts = ledger->accounts;
+    const bool is_short = ledger->terms.is_urgent || ledger->tick_at_ms < host->near_until_ms;
+    if (host->is_short != is_short) {
+        host->is_short = is_short;
+        allocator_set_short(host->is_short);
+    }
+    if (server->node == NULL) {
+        drain_for_start(server);
+    }
+    const struct compaction_memory compaction =
+        compaction_gate_update(rocks_compaction_gate(server->rocks), ledger->terms);
+    accounts[LEDGER_COMPACTION].used = compaction.held;
+    ledger->compaction_wanted = compaction.wanted;
+    table_resize(server->table, ledger_limit(ledger, LEDGER_TABLE, SIZE_MAX));
+    accounts[LEDGER_TABLE].used = table_stats(server->table).memory;
+    accounts[LEDGER_TABLE].is_draining = drain_table(server);
+    accounts[LEDGER_CLIENTS].used = server->client_memory.used;
+    accounts[LEDGER_CLIENTS].is_draining = ledger->draining_for != 0 &&
+                                           is_over(ledger, LEDGER_CLIENTS) &&
+                                           host->clients_drain != ledger->drain_number;
+}
+
+/* Cells divide it as they do the budget. Free pages go first where they would matter. */
+static uint64_t measure_resident(void *context)
+{
+    struct server *server = context;
+    const struct memory_ledger *ledger = &server->memory.ledger;
+    const uint64_t size = allocator_anonymous_size() / server->config.cell_count;
+    if (size >= ledger->capacity / 4 * 3) {
+        server->memory.near_until_ms = ledger->tick_at_ms + NEAR_MS;
+    } else if (ledger->claim_count == 0 && !server->memory.is_short) {
+        return size;
+    }
+    allocator_release();
+    return allocator_anonymous_size() / server->config.cell_count;
+}
+
+void memory_host_init(struct server *server)
+{
+    const struct config *config = &server->config;
+    const struct memory_budget *budget = &config->memory;
+    struct memory_ledger *ledger = &server->memory.ledger;
+    if (budget->size == 0) {
+        return;
+    }
+    server->memory = (struct memory_host){.is_short = server->memory.is_short};
+    ledger_open(ledger, (budget->size - budget->size / HEADROOM_PART) / config->cell_count,
+                budget->command, (struct ledger_host){server, sync_accounts, measure_resident});
+    ledger->accounts[LEDGER_CLIENTS].max = config->client_memory_max;
+    ledger->accounts[LEDGER_BULK].max = budget->bulk;
+    ledger->accounts[LEDGER_LOG].max = budget->log;
+    ledger->accounts[LEDGER_TABLE].max = config->table_memory + budget->read_cache;
+    ledger->accounts[LEDGER_BLOCK_CACHE].used = budget->block_cache;
+    ledger->accounts[LEDGER_OTHER].max = OTHER_MIN;
+    /* Until the first tick, the log counts as full. */
+    ledger->accounts[LEDGER_OTHER].used = OTHER_MIN + budget->log;
+    server->client_memory.ledger = ledger;
+}
+
+static void release_compactions(struct server *server)
+{
+    (void)compaction_gate_update(rocks_compaction_gate(server->rocks), COMPACTION_UNLIMITED);
+}
+
+void memory_host_started(struct server *server)
+{
+    release_compactions(server);
+}
+
+void memory_host_turn(struct server *server)
+{
+    struct memory_host *host = &server->memory;
+    const struct memory_ledger *ledger = &host->ledger;
+    if (host->polled_tick_ms == ledger->tick_at_ms) {
+        return;
+    }
+    host->polled_tick_ms = ledger->tick_at_ms;
+    connections_poll_claims(&server->client_memory);
+    /* Also after the claim has stopped waiting for clients, because more of them may stall. */
+    if (ledger->draining_for != 0 && is_over(ledger, LEDGER_CLIENTS) &&
+        !connections_drain(&server->client_memory, &host->flooded_drain)) {
+        host->clients_drain = ledger->drain_number;
+    }
+}
+
+static void sync_nothing(void *context)
+{
+    (void)context;
+}
+
+void memory_host_stop(struct server *server)
+{
+    server->memory.ledger.host.sync = sync_nothing; /* Requests that end may still take memory. */
+    if (server->table != NULL) {
+        release_compactions(server);
+    }
+}
+
+void memory_host_print(const struct server *server, struct buf *out)
+{
+    const struct memory_ledger *ledger = &server->memory.ledger;
+    buf_append_text(out, "# HELP quorate_memory_used_bytes Memory by account of the ledger; 0 "
+                         "without a budget.\n# TYPE quorate_memory_used_bytes gauge\n");
+    for (enum ledger_account_id id = 0; id < LEDGER_ACCOUNT_COUNT; id++) {
+        buf_append_format(out, "quorate_memory_used_bytes{account=\"%s\"} %" PRIu64 "\n",
+                          ledger_account_name(id), ledger->accounts[id].used);
+    }
+    metrics_number(out, "quorate_memory_waits_total", "counter",
+                   "Times that a large command had to wait for memory.",
+                   (double)ledger->waits_total);
+}

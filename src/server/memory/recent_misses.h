@@ -1,0 +1,28 @@
+/* How often a cell's reads have missed a full write-back cache in the last five to six minutes.
+ * `quorate doctor` sees one page of metrics, so it cannot take such rates itself. */
+#ifndef Q_SERVER_MEMORY_RECENT_MISSES_H
+#define Q_SERVER_MEMORY_RECENT_MISSES_H
+
+#include "store/cache/write_cache.h"
+
+#define RECENT_MISSES_MINUTES 6
+
+struct read_counts {
+    uint64_t reads;  /* Of rows. */
+    uint64_t misses; /* Those that a larger cache might have answered. */
+};
+
+/* Zeroed at the start of the cache. */
+struct recent_misses {
+    struct read_counts totals[RECENT_MISSES_MINUTES]; /* As each minute began; the newest first. */
+    uint64_t next_minute_at_ms;
+};
+
+/* The running totals of a table. */
+struct read_counts read_counts_of(struct table_stats stats);
+/* Call it at least once a minute, with the cache's running totals. */
+void recent_misses_sample(struct recent_misses *recent, struct read_counts totals, uint64_t now_ms);
+/* The growth of the totals since the oldest sample. */
+struct read_counts recent_misses_of(const struct recent_misses *recent, struct read_counts totals);
+
+#endif

@@ -1,0 +1,27 @@
+/* Asks who listens at a peer address (docs/formats/frame.md), with the TLS files of
+ * cli/connect/cli_tls.h.
+ */
+#ifndef Q_SERVER_RECOVER_ADDRESS_PROBE_H
+#define Q_SERVER_RECOVER_ADDRESS_PROBE_H
+
+#include "base/ids.h"
+
+enum occupant_kind {
+    OCCUPANT_NONE,    /* Nothing accepts a connection. */
+    OCCUPANT_UNKNOWN, /* It may be a node: one that hangs, is older, or refuses this caller. */
+    OCCUPANT_OTHER_PROGRAM, /* It has answered in another protocol. */
+    OCCUPANT_EMPTY_NODE,
+    OCCUPANT_MEMBER
+};
+
+struct occupant {
+    enum occupant_kind kind;
+    uint64_t cluster_id; /* Of a member. */
+    node_id id;          /* Likewise. */
+    char reason[300];    /* Why there is none, or it is unknown. */
+};
+
+/* Waits up to `timeout_ms` for each step. Cannot fail. */
+struct occupant occupant_ask(const char *address, int timeout_ms);
+
+#endif

@@ -1,0 +1,147 @@
+/* Metrics of the process, under the names that all exporters use. */
+#include "front/stats/metrics.h"
+#include "node/background/bulk_scan.h"
+#include "node/context/log_memory.h"
+#include "node/router/read/async_read.h"
+#include "server/memory/allocator.h"
+#include "server/server_private.h"
+#include "store/rocks/rocks_below_cache.h"
+
+#include <dirent.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+static double open_files(void)
+{
+    DIR *directory = opendir("/proc/self/fd");
+    double count = -3; /* ".", "..", and the one that is read. */
+    while (directory != NULL && readdir(directory) != NULL) {
+        count++;
+    }
+    if (directory != NULL) {
+        (void)closedir(directory);
+    }
+    return count > 0 ? count : 0;
+}
+
+/* Connections that this node did not want, or no longer. */
+static void print_closed(struct server *server, struct buf *out)
+{
+    struct listener_stats all = {.refused = server->front.overflow_refused};
+    const char *name = NULL;
+    size_t place = 0;
+    for (struct door *door = server_door_at(server, place, &name); door != NULL;
+         door = server_door_at(server, ++place, &name)) {
+        const struct listener_stats stats =
+            door->listener != NULL ? listener_stats(door->listener) : (struct listener_stats){0};
+        all.refused += stats.refused;
+        all.slow_closed += stats.slow_closed;
+        all.silent_closed += stats.silent_closed;
+        all.evicted += stats.evicted;
+    }
+    metrics_family(out, "quorate_clients_closed_total", "counter",
+                   "Connections of clients that this node closed: one too many, did not read its "
+                   "replies, silent, or evicted for a new client.");
+    buf_append_format(out,
+                      "quorate_clients_closed_total{reason=\"limit\"} %" PRIu64 "\n"
+                      "quorate_clients_closed_total{reason=\"slow\"} %" PRIu64 "\n"
+                      "quorate_clients_closed_total{reason=\"silent\"} %" PRIu64 "\n"
+                      "quorate_clients_closed_total{reason=\"evicted\"} %" PRIu64 "\n",
+                      all.refused, all.slow_closed, all.silent_closed, all.evicted);
+}
+
+static void print_table(const struct server *server, struct buf *out)
+{
+    const struct table_stats stats = table_stats(server->table);
+    metrics_number(out, "quorate_table_bytes", "gauge", "Memory of the table.",
+                   (double)stats.memory);
+    metrics_number(out, "quorate_table_hits_total", "counter",
+                   "Rows that were read from the table.", (double)stats.hits);
+    metrics_number(out, "quorate_table_misses_total", "counter", "Rows that RocksDB was asked for.",
+                   (double)stats.misses);
+    const struct read_counts recent =
+        recent_misses_of(&server->recent_misses, read_counts_of(stats));
+    metrics_number(out, "quorate_recent_table_reads", "gauge",
+                   "Rows that were asked of the table in the last five minutes.",
+                   (double)recent.reads);
+    metrics_number(out, "quorate_recent_table_capacity_misses", "gauge",
+                   "Those that were found in RocksDB while the table was full.",
+                   (double)recent.misses);
+    metrics_number(out, "quorate_table_fetches_total", "counter",
+                   "Misses that other threads read from a slow disk.",
+                   (double)node_fetches_total(server->node->router));
+    metrics_number(out, "quorate_table_flushes_total", "counter",
+                   "Layers of the table that were flushed.", (double)stats.flushes);
+    metrics_number(out, "quorate_table_stalls_total", "counter",
+                   "Times that writes had to wait until a flush had made room.",
+                   (double)stats.stalls);
+    metrics_number(out, "quorate_storage_seeks_total", "counter", "Seeks of scans.",
+                   (double)stats.seeks);
+    metrics_number(out, "quorate_storage_scanned_rows_total", "counter",
+                   "Rows that scans have returned, or that were read from a snapshot.",
+                   (double)stats.rows);
+    metrics_number(out, "quorate_storage_skipped_rows_total", "counter",
+                   "Deleted rows that scans have stepped over.", (double)stats.skipped);
+    const struct rocks_reads reads = rocks_reads_of_thread();
+    metrics_number(out, "quorate_storage_loop_reads_total", "counter",
+                   "Blocks that the event loop has read from data files.", (double)reads.blocks);
+    metrics_number(out, "quorate_storage_loop_read_bytes_total", "counter",
+                   "Bytes of those blocks.", (double)reads.bytes);
+    const struct bulk_scan_totals scans = bulk_scans_totals(server->node->ctx);
+    metrics_number(out, "quorate_storage_background_read_bytes_total", "counter",
+                   "Bytes that background jobs have read from data files.",
+                   (double)scans.file_bytes);
+    metrics_number(out, "quorate_background_slices_total", "counter",
+                   "Slices of background jobs that worker threads have run.", (double)scans.slices);
+    metrics_number(out, "quorate_background_cpu_seconds_total", "counter",
+                   "CPU time of those slices.", (double)scans.cpu_us / 1e6);
+    metrics_number(out, "quorate_background_expired_holds_total", "counter",
+                   "Times that a follower stopped waiting for the scan ahead of a reshard.",
+                   (double)scans.expired_holds);
+}
+
+static void print_memory(const struct server *server, struct buf *out)
+{
+    const struct memory_budget *budget = &server->config.memory;
+    const struct log_memory_stats log = log_memory_stats(server->node->ctx);
+    metrics_number(out, "quorate_log_memory_bytes", "gauge", "Memory of the logs of all shards.",
+                   (double)log.size);
+    metrics_number(out, "quorate_log_memory_max_bytes", "gauge",
+                   "Their share of the memory budget; 0 without a budget.", (double)budget->log);
+    metrics_number(out, "quorate_log_memory_stalls_total", "counter",
+                   "Times that the node waited for a flush to keep them within it.",
+                   (double)log.stalls);
+    memory_host_print(server, out);
+    if (server->place.cell == 0) {
+        metrics_number(out, "quorate_memory_budget_bytes", "gauge",
+                       "Memory budget of the process; 0 if it has none.", (double)budget->size);
+    }
+}
+
+void server_print_process(void *context, struct buf *out)
+{
+    print_memory(context, out);
+    print_table(context, out);
+    storage_watch_print(context, out);
+    print_closed(context, out);
+    server_print_tls(context, out);
+    const struct server *server = context;
+    if (server->place.cell > 0) {
+        return; /* Or sums would count the process once for each cell. */
+    }
+    struct rusage used = {0};
+    struct rlimit files = {0};
+    (void)getrusage(RUSAGE_SELF, &used);
+    (void)getrlimit(RLIMIT_NOFILE, &files);
+    metrics_number(out, "process_cpu_seconds_total", "counter", "CPU time of the process.",
+                   (double)(used.ru_utime.tv_sec + used.ru_stime.tv_sec) +
+                       (double)(used.ru_utime.tv_usec + used.ru_stime.tv_usec) / 1e6);
+    metrics_number(out, "process_resident_memory_bytes", "gauge", "Memory that it has.",
+                   (double)allocator_resident_size());
+    metrics_number(out, "process_open_fds", "gauge", "Files and connections that it has open.",
+                   open_files());
+    metrics_number(out, "process_max_fds", "gauge", "How many it may have.",
+                   (double)files.rlim_cur);
+}

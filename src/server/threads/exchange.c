@@ -1,0 +1,217 @@
+#include "server/threads/exchange.h"
+
+#include "base/check.h"
+#include "base/os/heap.h"
+#include "net/mailbox.h"
+
+#include <string.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+/* In front of each message, as it is in memory. */
+struct envelope {
+    struct frame frame; /* Of its body only the size. */
+    size_t door;
+    int fd; /* A client of that door; -1 = the message is for the node. */
+};
+
+struct endpoint {
+    /* For all threads. */
+    struct mailbox *inboxes; /* Owned; by sender. */
+    int wake_fd;             /* Outlives the cell's loop, which a handle of libuv would not. */
+    _Atomic enum cell_stage stage;
+    /* For the cell's own. */
+    struct exchange *exchange;
+    size_t cell;
+    struct endpoint_owner owner;
+    struct loop *loop;
+    uv_poll_t poll;
+    struct loop_work flush;
+    size_t envelope_at; /* Of the message that was begun. */
+};
+
+struct exchange {
+    size_t count;
+    struct endpoint endpoints[];
+};
+
+static void wake(const struct endpoint *endpoint)
+{
+    (void)eventfd_write(endpoint->wake_fd, 1); /* Fails only when it is readable anyway. */
+}
+
+static struct mailbox *outbox(const struct endpoint *endpoint, size_t to)
+{
+    return &endpoint->exchange->endpoints[to].inboxes[endpoint->cell];
+}
+
+/* Without an owner, messages are dropped and clients closed. */
+static void deliver(const struct endpoint_owner *owner, struct bytes batch)
+{
+    for (size_t at = 0; at < batch.size;) {
+        struct envelope envelope;
+        memcpy(&envelope, batch.data + at, sizeof envelope);
+        envelope.frame.body.data = batch.data + at + sizeof envelope;
+        at += sizeof envelope + envelope.frame.body.size;
+        if (owner != NULL && envelope.fd < 0) {
+            owner->receive(owner->context, &envelope.frame);
+        } else if (owner != NULL) {
+            owner->adopt(owner->context, envelope.door, envelope.fd);
+        } else if (envelope.fd >= 0) {
+            (void)close(envelope.fd);
+        }
+    }
+}
+
+/* One round of the ring at most, or a busy sender could pin the loop. What is published meanwhile
+ * wakes it again. */
+static void empty(struct mailbox *mailbox,
+                  const struct endpoint *sender,
+                  const struct endpoint_owner *owner)
+{
+    for (size_t i = 0; i < MAILBOX_BATCHES && mailbox_peek(mailbox).size > 0; i++) {
+        deliver(owner, mailbox_peek(mailbox));
+        if (mailbox_consume(mailbox)) {
+            wake(sender);
+        }
+    }
+}
+
+static void flush(struct loop_work *work)
+{
+    const struct endpoint *endpoint = LIST_ITEM(work, struct endpoint, flush);
+    for (size_t to = 0; to < endpoint->exchange->count; to++) {
+        if (mailbox_publish(outbox(endpoint, to))) {
+            wake(&endpoint->exchange->endpoints[to]);
+        }
+        if (exchange_stage(endpoint->exchange, to) == CELL_ENDED) {
+            empty(outbox(endpoint, to), endpoint, NULL); /* It has no other consumer any more. */
+        }
+    }
+}
+
+static void on_wake(uv_poll_t *poll, int status, int events)
+{
+    (void)status;
+    (void)events;
+    struct endpoint *endpoint = poll->data;
+    eventfd_t count = 0;
+    (void)eventfd_read(endpoint->wake_fd, &count); /* The mailboxes say what there is. */
+    for (size_t from = 0; from < endpoint->exchange->count; from++) {
+        empty(&endpoint->inboxes[from], &endpoint->exchange->endpoints[from], &endpoint->owner);
+    }
+    loop_mark(endpoint->loop, LOOP_PEERS, &endpoint->flush);
+}
+
+struct exchange *exchange_new(size_t cell_count)
+{
+    struct exchange *exchange =
+        heap_alloc(sizeof *exchange + cell_count * sizeof exchange->endpoints[0]);
+    exchange->count = cell_count;
+    for (size_t i = 0; i < cell_count; i++) {
+        struct endpoint *endpoint = &exchange->endpoints[i];
+        endpoint->exchange = exchange;
+        endpoint->cell = i;
+        endpoint->inboxes = heap_alloc(cell_count * sizeof *endpoint->inboxes);
+        endpoint->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+        Q_CHECK(endpoint->wake_fd >= 0); /* As for a loop: there is nothing to run on. */
+    }
+    return exchange;
+}
+
+void exchange_free(struct exchange *exchange)
+{
+    for (size_t i = 0; exchange != NULL && i < exchange->count; i++) {
+        struct endpoint *endpoint = &exchange->endpoints[i];
+        for (size_t from = 0; from < exchange->count; from++) {
+            mailbox_deinit(&endpoint->inboxes[from]);
+        }
+        heap_free(endpoint->inboxes);
+        (void)close(endpoint->wake_fd);
+    }
+    heap_free(exchange);
+}
+
+enum cell_stage exchange_stage(const struct exchange *exchange, size_t cell)
+{
+    return exchange->endpoints[cell].stage;
+}
+
+enum cell_stage exchange_least_stage(const struct exchange *exchange)
+{
+    enum cell_stage least = CELL_ENDED;
+    for (size_t i = 0; i < exchange->count; i++) {
+        const enum cell_stage stage = exchange_stage(exchange, i);
+        least = stage < least ? stage : least;
+    }
+    return least;
+}
+
+struct endpoint *endpoint_open(struct exchange *exchange,
+                               size_t cell,
+                               struct loop *loop,
+                               const struct endpoint_owner *owner)
+{
+    struct endpoint *endpoint = &exchange->endpoints[cell];
+    endpoint->owner = *owner;
+    endpoint->loop = loop;
+    loop_work_init(&endpoint->flush, flush);
+    Q_CHECK(uv_poll_init(loop_uv(loop), &endpoint->poll, endpoint->wake_fd) == 0);
+    endpoint->poll.data = endpoint;
+    Q_CHECK(uv_poll_start(&endpoint->poll, UV_READABLE, on_wake) == 0);
+    return endpoint;
+}
+
+void endpoint_close(struct endpoint *endpoint)
+{
+    if (endpoint != NULL) {
+        loop_unmark(&endpoint->flush);
+        uv_close((uv_handle_t *)&endpoint->poll, NULL);
+        endpoint_advance(endpoint, CELL_ENDED);
+    }
+}
+
+void endpoint_advance(struct endpoint *endpoint, enum cell_stage stage)
+{
+    if (endpoint->stage >= stage) {
+        return;
+    }
+    endpoint->stage = stage;
+    for (size_t i = 0; i < endpoint->exchange->count; i++) {
+        wake(&endpoint->exchange->endpoints[i]);
+    }
+}
+
+struct buf *endpoint_begin(struct endpoint *endpoint, size_t to)
+{
+    struct buf *out = mailbox_begin(outbox(endpoint, to));
+    if (out != NULL) {
+        endpoint->envelope_at = buf_size(out);
+        (void)buf_reserve(out, sizeof(struct envelope));
+        buf_added(out, sizeof(struct envelope));
+    }
+    return out;
+}
+
+static void seal(struct endpoint *endpoint, size_t to, struct envelope envelope)
+{
+    struct buf *out = &outbox(endpoint, to)->unpublished;
+    envelope.frame.body.size = buf_size(out) - endpoint->envelope_at - sizeof envelope;
+    memcpy(out->data + out->start + endpoint->envelope_at, &envelope, sizeof envelope);
+    loop_mark(endpoint->loop, LOOP_PEERS, &endpoint->flush);
+}
+
+void endpoint_end(struct endpoint *endpoint, size_t to, const struct frame *frame)
+{
+    seal(endpoint, to, (struct envelope){.frame = *frame, .fd = -1});
+}
+
+bool endpoint_hand_over(struct endpoint *endpoint, size_t to, size_t door, int fd)
+{
+    if (exchange_stage(endpoint->exchange, to) != CELL_SERVING ||
+        endpoint_begin(endpoint, to) == NULL) {
+        return false;
+    }
+    seal(endpoint, to, (struct envelope){.door = door, .fd = fd});
+    return true;
+}

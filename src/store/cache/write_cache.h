@@ -1,0 +1,97 @@
+/* The in-memory table: an engine in front of a slower one, so that requests do not wait for that.
+ *
+ * DESIGN (docs/decisions/0035-a-table-in-front-of-rocksdb.md)
+ *
+ *     one hash: the newest row of each key (store/cache/row_cache.h)
+ *     active | sealed, oldest being flushed | the engine below
+ *     <- newer      layers: rows that are not flushed yet (store/cache/memtable.h)
+ *
+ * Writes go to the active layer. When that has a quarter of the memory (five eighths if its rows
+ * keep being overwritten), or a flush is asked for, it is sealed between two batches, and the
+ * flusher writes it below as one sorted batch: so what is persistent is still a prefix of the
+ * batches, and a key that was written a thousand times is written below once. Its rows then stay in
+ * the hash, beside what reads have found below, until they are evicted one by one. Writing such a
+ * key again uses its row again, so a key takes memory twice only while it is being flushed.
+ *
+ * When all memory is in layers that are not flushed yet, a write waits for the flusher. A flush
+ * that has failed is final: every later write and flush says so.
+ */
+#ifndef Q_STORE_CACHE_WRITE_CACHE_H
+#define Q_STORE_CACHE_WRITE_CACHE_H
+
+#include "store/engine.h"
+
+enum flusher_need {
+    FLUSHER_ANY_TIME,
+    FLUSHER_SOON, /* More jobs wait behind this one. */
+    FLUSHER_NOW   /* The caller waits. */
+};
+
+/* Runs one job at a time away from the table's owner: a thread, or the simulator when it likes. */
+struct flusher {
+    void *context;
+    void (*start)(void *context, int (*job)(void *argument), void *argument);
+    /* True once, with its result, when the job has ended. */
+    bool (*finish)(void *context, enum flusher_need need, int *out_result);
+};
+
+struct table_options {
+    /* Bytes of all rows, their hash and the layers. They may exceed it by one batch. An open
+     * snapshot or iterator keeps those alive that were not flushed when it was made; up to three
+     * quarters of the memory, the other layers shrink by as much. */
+    size_t memory_max;
+    size_t unflushed_max; /* Unless 0, the layers together get no more than this part of that. */
+    uint64_t hash_seed;   /* Secret, so that no client can choose keys that collide. */
+    struct flusher flusher;
+    uint64_t gap_rows_min; /* For tests: replaces GAP_ROWS_MIN (store/cache/gaps.h) unless 0. */
+};
+
+struct table_stats {
+    size_t memory;            /* Bytes. */
+    uint64_t hits;            /* Reads that the table answered, ... */
+    uint64_t misses;          /* ... and those that went below. */
+    uint64_t put_off;         /* Misses that got Q_EAGAIN, and are repeated after a fetch. */
+    uint64_t capacity_misses; /* Misses that found a row while the memory was full. */
+    uint64_t written;         /* Bytes of the keys and values of all writes. */
+    uint64_t flushes;         /* Of layers. */
+    uint64_t stalls;          /* Times that writes had to wait for the flusher. */
+    uint64_t seeks;           /* By scans. */
+    uint64_t rows;            /* Live rows of scans, and gets at a snapshot. */
+    uint64_t skipped;         /* Deleted rows that scans have stepped over. */
+    size_t unflushed;         /* Bytes of keys and values. */
+    size_t dirty_layers;      /* The flushes that those need; 0 after one has failed. */
+    size_t freed; /* A guess of the bytes that the writes to the active layer make obsolete. */
+};
+
+/* A row that was read from the engine below, and not through the table. */
+struct table_offer {
+    uint64_t version; /* From table_below_version, before that read. */
+    struct bytes key;
+    struct bytes value;
+};
+
+/* `below` is borrowed; the flusher calls its write and flush while the owner reads. Closing the
+ * table waits for the job under way and drops what is not flushed. Keys are below 64 KiB. */
+struct engine *table_new(struct engine *below, const struct table_options *options);
+struct table_stats table_stats(const struct engine *engine);
+/* Changes when the table learns of a change to the engine below. Any thread may call it. */
+uint64_t table_below_version(struct engine *engine);
+/* Caches a copy of the row, unless its key may have changed since it was read. */
+void table_offer(struct engine *engine, struct table_offer row);
+/* Takes note of a flush that has ended and starts the next, as a write would. */
+void table_poll(struct engine *engine);
+/* Changes `memory_max`. Frees flushed rows above it at once, and does not wait for the others. */
+void table_resize(struct engine *engine, size_t memory_max);
+/* True when a write would wait for the flusher, which is hurried then. After false, several
+ * writes go on without waiting, up to a sixteenth of the layers' initial memory. */
+bool table_is_stalled(struct engine *engine);
+/* Deletes the keys [from, to) so that the engine below can be given others directly. Q_OK once the
+ * deletion is below and no row of the range is cached; until then Q_EAGAIN, unless `wait`. One
+ * range can be vacant at a time, and must not be written. */
+int table_vacate(struct engine *engine, struct bytes from, struct bytes to, bool wait);
+/* Reads of the vacant range are cached again. */
+void table_end_vacancy(struct engine *engine);
+/* Approximate bytes of the keys [from, to) and their values that are not flushed yet. */
+size_t table_unflushed_size(struct engine *engine, struct bytes from, struct bytes to);
+
+#endif

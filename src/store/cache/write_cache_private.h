@@ -1,0 +1,97 @@
+/* The state of the table (store/cache/write_cache.h), shared by write_cache.c and
+ * write_cache_get.c. */
+#ifndef Q_STORE_CACHE_WRITE_CACHE_PRIVATE_H
+#define Q_STORE_CACHE_WRITE_CACHE_PRIVATE_H
+
+#include "store/cache/write_cache.h"
+#include "store/cache/write_cache_reader.h"
+
+#include <stdatomic.h>
+
+/* The cache counts as full until it has lost this part of the keys of its last eviction. */
+#define FULL_PART 8
+/* A value is large from this size on, and one of a quarter of that may stand for its deletion. */
+#define LARGE_SIZE 1024
+
+struct table {
+    struct engine engine; /* First, so that a struct engine is a struct table. */
+    struct engine *below;
+    struct table_options options;
+    struct memtable *layers[TABLE_LAYERS_MAX]; /* Held; newest first, which is the active one. */
+    struct row_cache cache;
+    size_t sealed_count;       /* Behind the active one, not flushed yet. Invariant: < SHARES. */
+    struct memtable *flushing; /* The oldest sealed one, while the flusher has it. */
+    struct memtable **pinned;  /* Owned array, each held: flushed, but a snapshot reads it. */
+    size_t pinned_count;
+    size_t pinned_size; /* Their bytes. */
+    /* Held, and pinned: flushed, but the cache may still have rows that its ranges hide. */
+    struct memtable *sweeping;
+    struct buf vacant_from;          /* Owned, like the next: the range of table_vacate. */
+    struct buf vacant_to;            /* Empty = there is none. */
+    const struct memtable *vacating; /* The layer with its deletion, until that is swept. */
+    bool wants_flush;                /* Of the active one, as soon as the flusher is free. */
+    bool is_stalled;
+    bool has_ranges;     /* False only if no layer, nor `sweeping`, has a deleted range. */
+    bool has_read_large; /* Since the last write. */
+    int failure;
+    size_t full_key_count; /* At the last eviction, if more memory would have avoided it; else 0. */
+    size_t grace_size;
+    uint64_t grace_until; /* Writes do not wait while stats.written is below this. */
+    _Atomic uint64_t below_version;
+    struct table_stats stats;
+    struct table_scans scans;
+    struct layer_lock lock;
+};
+
+static inline struct table *table_of(struct engine *engine)
+{
+    return (struct table *)(void *)engine;
+}
+
+/* ---- write_cache.c ---- */
+
+/* The size at which a layer is sealed. The hash, and what snapshots keep alive, make the layers
+ * smaller, down to a quarter. */
+size_t table_share(const struct table *table);
+/* Frees rows that no layer has until the memory is within its bound, and the hash takes `more` keys
+ * without growing beyond its part. */
+void table_evict(struct table *table, size_t more);
+/* Takes note of a job that has ended (`wait` until it has), seals what is due and may be, and
+ * starts the next job. Returns the failure of any flush so far. */
+int table_advance(struct table *table, bool wait);
+
+/* ---- write_cache_get.c ---- */
+
+/* These are operations of struct engine_ops. */
+int table_get(struct engine *engine, struct bytes key, struct engine_value *out_value);
+int table_get_at(struct engine *engine,
+                 struct engine_snapshot *snapshot,
+                 struct bytes key,
+                 struct engine_value *out_value);
+int table_get_persisted(struct engine *engine, struct bytes key, struct engine_value *out_value);
+void table_prefetch(struct engine *engine, const struct bytes *keys, size_t count);
+void table_value_release(struct engine_value *value);
+
+/* The slow path of table_hides. */
+bool table_ranges_hide(const struct table *table, struct bytes key, const struct row *row);
+
+/* Whether a deleted range hides the key, whose newest row this is (NULL = it has none). */
+static inline bool table_hides(const struct table *table, struct bytes key, const struct row *row)
+{
+    return table->has_ranges && table_ranges_hide(table, key, row);
+}
+
+static inline bool table_has_value(const struct table *table, const struct row *row)
+{
+    return (row->kind == ROW_VALUE || row->kind == ROW_CACHED) &&
+           !table_hides(table, row_key(row), row);
+}
+
+static inline bool table_is_vacant(const struct table *table, struct bytes key)
+{
+    return buf_size(&table->vacant_to) > 0 &&
+           bytes_compare(key, buf_bytes(&table->vacant_to)) < 0 &&
+           bytes_compare(key, buf_bytes(&table->vacant_from)) >= 0;
+}
+
+#endif

@@ -1,0 +1,380 @@
+#include "store/cache/write_cache_view.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "base/os/heap.h"
+
+struct engine_snapshot {
+    struct memtable *layers[TABLE_LAYERS_MAX]; /* Held; newest first. */
+    uint64_t epochs[TABLE_LAYERS_MAX];         /* In which each is read. */
+    bool has_ranges[TABLE_LAYERS_MAX];
+    size_t layer_count;
+    struct engine *below;
+    struct engine_snapshot *of_below; /* Owned. */
+    struct table_scans *scans;        /* Borrowed. */
+    uint64_t gaps_version;
+    uint64_t gaps_below_version;
+    /* The gaps of its own rows, for when the table's sets describe a later state. */
+    struct gaps own_gaps;
+    struct gaps own_gaps_below;
+    size_t user_count; /* Its maker, and iterators. */
+};
+
+struct engine_iterator {
+    struct engine_snapshot *snapshot;
+    struct memtable_cursor cursors[TABLE_LAYERS_MAX];
+    const struct engine_ops *below;
+    struct engine_iterator *of_below; /* Owned. */
+    struct gap_scan scan;
+    struct gap_scan scan_below;
+    struct buf below_until; /* Owned: the gap at which `of_below` ends; empty = it ends at `to`. */
+    uint64_t below_skipped; /* Deleted rows that `of_below` crossed to reach its key. */
+    bool below_has_key;
+    bool below_is_used; /* Its key has had its turn. It moves on late: `key` may borrow from it. */
+    struct bytes key;
+    struct bytes value;
+    size_t to_size;
+    uint8_t to[];
+};
+
+/* Only the newest layer can change. The rows that the snapshot sees never do. */
+static void lock_layer(const struct engine_snapshot *snapshot, size_t depth)
+{
+    if (depth == 0 && snapshot->scans->mutex != NULL) {
+        (void)pthread_mutex_lock(snapshot->scans->mutex);
+    }
+}
+
+static void unlock_layer(const struct engine_snapshot *snapshot, size_t depth)
+{
+    if (depth == 0 && snapshot->scans->mutex != NULL) {
+        (void)pthread_mutex_unlock(snapshot->scans->mutex);
+    }
+}
+
+static struct bytes layer_hides_until(const struct engine_snapshot *snapshot,
+                                      size_t depth,
+                                      struct bytes key)
+{
+    if (!snapshot->has_ranges[depth]) {
+        return (struct bytes){0};
+    }
+    lock_layer(snapshot, depth);
+    const struct bytes end =
+        memtable_hides_until(snapshot->layers[depth], key, snapshot->epochs[depth]);
+    unlock_layer(snapshot, depth);
+    return end;
+}
+
+/* The end of a range with the key that a layer above `depth` has deleted; empty = none. */
+static struct bytes hidden_until(const struct engine_snapshot *snapshot,
+                                 size_t depth,
+                                 struct bytes key)
+{
+    struct bytes end = {0};
+    for (size_t i = 0; i < depth && end.size == 0; i++) {
+        end = layer_hides_until(snapshot, i, key);
+    }
+    return end;
+}
+
+static struct bytes bound_of(const struct engine_iterator *iterator)
+{
+    return bytes_of(iterator->to, iterator->to_size);
+}
+
+static void count_skipped_below(struct engine_iterator *iterator)
+{
+    if (iterator->below->iterator_take_skipped != NULL) {
+        const uint64_t skipped = iterator->below->iterator_take_skipped(iterator->of_below);
+        iterator->below_skipped += skipped;
+        iterator->scan_below.skipped += skipped;
+        iterator->snapshot->scans->skipped += skipped;
+    }
+}
+
+/* Replaces `of_below` with an iterator up to the next gap. `from` may borrow from `below_until`. */
+static void open_below(struct engine_iterator *iterator, struct bytes from)
+{
+    const struct engine_snapshot *snapshot = iterator->snapshot;
+    const struct bytes gap_end = gap_scan_jump(&iterator->scan_below, from);
+    const struct bytes start = gap_end.size > 0 ? gap_end : from;
+    const struct bytes next_gap = gap_scan_next_gap(&iterator->scan_below, start);
+    const struct bytes to = bound_of(iterator);
+    const bool ends_early = next_gap.size > 0 && (to.size == 0 || bytes_compare(next_gap, to) < 0);
+    if (iterator->of_below != NULL) {
+        iterator->below->iterator_free(iterator->of_below);
+    }
+    iterator->of_below = iterator->below->iterator_new(snapshot->below, snapshot->of_below, start,
+                                                       ends_early ? next_gap : to);
+    snapshot->scans->seeks++;
+    buf_clear(&iterator->below_until);
+    if (ends_early) {
+        buf_append(&iterator->below_until, next_gap);
+    }
+}
+
+static void seek_below(struct engine_iterator *iterator, struct bytes from)
+{
+    gap_scan_restart(&iterator->scan_below, from);
+    open_below(iterator, from);
+}
+
+/* Jumps over gaps, and over deleted ranges: one may be a whole shard. */
+static bool next_below(struct engine_iterator *iterator)
+{
+    const struct engine_snapshot *snapshot = iterator->snapshot;
+    for (;;) {
+        const bool has_row = iterator->below->iterator_next(iterator->of_below);
+        count_skipped_below(iterator);
+        if (has_row) {
+            const struct bytes key = iterator->below->iterator_key(iterator->of_below);
+            gap_scan_reach(&iterator->scan_below, key);
+            const struct bytes end = hidden_until(snapshot, snapshot->layer_count, key);
+            if (end.size == 0) {
+                return true;
+            }
+            seek_below(iterator, end);
+        } else if (table_iterator_error(iterator) != Q_OK) {
+            return false;
+        } else if (buf_size(&iterator->below_until) > 0) {
+            open_below(iterator, buf_bytes(&iterator->below_until));
+        } else {
+            gap_scan_reach(&iterator->scan_below, bound_of(iterator));
+            return false;
+        }
+    }
+}
+
+static void seek(struct engine_iterator *iterator, struct bytes from)
+{
+    const struct engine_snapshot *snapshot = iterator->snapshot;
+    for (size_t i = 0; i < snapshot->layer_count; i++) {
+        lock_layer(snapshot, i);
+        iterator->cursors[i] = memtable_seek(snapshot->layers[i], snapshot->epochs[i], from);
+        unlock_layer(snapshot, i);
+    }
+    iterator->below_is_used = true;
+    seek_below(iterator, from);
+}
+
+/* The row with the smallest key before the end, of the newest layer that has it; NULL = none. */
+static const struct row *first_row(const struct engine_iterator *iterator, size_t *out_depth)
+{
+    const struct row *first = NULL;
+    for (size_t i = 0; i < iterator->snapshot->layer_count; i++) {
+        const struct row *row = iterator->cursors[i].row;
+        if (row != NULL && (first == NULL || bytes_compare(row_key(row), row_key(first)) < 0)) {
+            first = row;
+            *out_depth = i;
+        }
+    }
+    const struct bytes to = bound_of(iterator);
+    return first != NULL && to.size > 0 && bytes_compare(row_key(first), to) >= 0 ? NULL : first;
+}
+
+static void pass_key_in_layers(struct engine_iterator *iterator)
+{
+    for (size_t i = 0; i < iterator->snapshot->layer_count; i++) {
+        struct memtable_cursor *cursor = &iterator->cursors[i];
+        if (cursor->row != NULL && bytes_equal(row_key(cursor->row), iterator->key)) {
+            lock_layer(iterator->snapshot, i);
+            memtable_next(cursor);
+            unlock_layer(iterator->snapshot, i);
+        }
+    }
+}
+
+/* Moves to the next key that anybody has, deleted or not. False at the end, and on an error. */
+static bool step(struct engine_iterator *iterator, bool *out_is_live)
+{
+    const struct engine_ops *below = iterator->below;
+    if (iterator->below_is_used) {
+        iterator->below_skipped = 0;
+        iterator->below_has_key = next_below(iterator);
+        if (!iterator->below_has_key && below->iterator_error(iterator->of_below) != Q_OK) {
+            return false;
+        }
+    }
+    size_t depth = 0;
+    const struct row *row = first_row(iterator, &depth);
+    int order = -1; /* Of the row against the key below. */
+    if (iterator->below_has_key) {
+        iterator->key = below->iterator_key(iterator->of_below);
+        order = row != NULL ? bytes_compare(row_key(row), iterator->key) : 1;
+    }
+    iterator->below_is_used = order >= 0;
+    if (order > 0) {
+        iterator->value = below->iterator_value(iterator->of_below);
+        *out_is_live = true;
+        return true;
+    }
+    if (row == NULL) {
+        return false;
+    }
+    iterator->key = row_key(row);
+    iterator->value = row_value(row);
+    *out_is_live =
+        row->kind == ROW_VALUE && hidden_until(iterator->snapshot, depth, iterator->key).size == 0;
+    pass_key_in_layers(iterator);
+    return true;
+}
+
+void table_scans_note_flush(struct table_scans *scans, const struct memtable *layer)
+{
+    struct gaps *gaps = &scans->gaps_below;
+    gaps->version++;
+    for (size_t i = gaps->count; i > 0; i--) {
+        const struct gap *gap = gaps->sorted[i - 1];
+        const struct row *first = NULL;
+        const struct row *last = NULL;
+        for (struct memtable_cursor cursor = memtable_seek(layer, MEMTABLE_NOW, gap->from);
+             cursor.row != NULL && bytes_compare(row_key(cursor.row), gap->to) < 0;
+             memtable_next(&cursor)) {
+            last = cursor.row->kind == ROW_VALUE ? cursor.row : last;
+            first = first != NULL ? first : last;
+        }
+        /* No part of a gap remains between two puts. */
+        if (first != NULL) {
+            gaps_note_put(gaps, row_key(first));
+            gaps_note_put(gaps, row_key(last));
+        }
+    }
+}
+
+struct engine_snapshot *table_snapshot_new(struct engine *below,
+                                           struct table_scans *scans,
+                                           struct memtable *const *layers,
+                                           size_t layer_count)
+{
+    struct engine_snapshot *snapshot = heap_alloc(sizeof *snapshot);
+    Q_CHECK(layer_count <= TABLE_LAYERS_MAX);
+    for (size_t i = 0; i < layer_count; i++) {
+        snapshot->layers[i] = layers[i];
+        snapshot->epochs[i] = memtable_hold(layers[i]);
+        snapshot->has_ranges[i] = memtable_has_ranges(layers[i]);
+    }
+    snapshot->layer_count = layer_count;
+    snapshot->below = below;
+    snapshot->of_below = below->ops->snapshot_new(below);
+    snapshot->scans = scans;
+    snapshot->gaps_version = scans->ignores_gaps ? UINT64_MAX : scans->gaps.version;
+    snapshot->gaps_below_version = scans->ignores_gaps ? UINT64_MAX : scans->gaps_below.version;
+    snapshot->user_count = 1;
+    return snapshot;
+}
+
+void table_snapshot_free(struct engine_snapshot *snapshot)
+{
+    if (snapshot == NULL || --snapshot->user_count > 0) {
+        return;
+    }
+    snapshot->below->ops->snapshot_free(snapshot->below, snapshot->of_below);
+    for (size_t i = 0; i < snapshot->layer_count; i++) {
+        memtable_release(snapshot->layers[i]);
+    }
+    gaps_clear(&snapshot->own_gaps);
+    gaps_clear(&snapshot->own_gaps_below);
+    heap_free(snapshot);
+}
+
+int table_snapshot_get(const struct engine_snapshot *snapshot,
+                       struct bytes key,
+                       struct engine_value *out_value)
+{
+    for (size_t i = 0; i < snapshot->layer_count; i++) {
+        lock_layer(snapshot, i);
+        const struct row *row = memtable_find(snapshot->layers[i], snapshot->epochs[i], key);
+        unlock_layer(snapshot, i);
+        if (row != NULL && row->kind == ROW_VALUE) {
+            *out_value = (struct engine_value){.bytes = row_value(row)};
+            return Q_OK;
+        }
+        if (row != NULL || layer_hides_until(snapshot, i, key).size > 0) {
+            return Q_ENOTFOUND;
+        }
+    }
+    return engine_get_at(snapshot->below, snapshot->of_below, key, out_value);
+}
+
+static struct gap_scan choose_gaps(struct gaps *shared, uint64_t version, struct gaps *own)
+{
+    if (version == shared->version || version == UINT64_MAX) {
+        return (struct gap_scan){.gaps = shared, .version = version};
+    }
+    own->rows_min = shared->rows_min;
+    return (struct gap_scan){.gaps = own, .version = own->version};
+}
+
+struct engine_iterator *table_iterator_new(struct engine_snapshot *snapshot,
+                                           struct bytes from,
+                                           struct bytes to)
+{
+    struct engine_iterator *iterator = heap_alloc(sizeof *iterator + to.size);
+    iterator->snapshot = snapshot;
+    snapshot->user_count++;
+    iterator->to_size = to.size;
+    if (to.size > 0) {
+        memcpy(iterator->to, to.data, to.size);
+    }
+    iterator->below = snapshot->below->ops;
+    struct table_scans *scans = snapshot->scans;
+    iterator->scan = choose_gaps(&scans->gaps, snapshot->gaps_version, &snapshot->own_gaps);
+    iterator->scan_below =
+        choose_gaps(&scans->gaps_below, snapshot->gaps_below_version, &snapshot->own_gaps_below);
+    gap_scan_restart(&iterator->scan, from);
+    const struct bytes gap_end = gap_scan_jump(&iterator->scan, from);
+    seek(iterator, gap_end.size > 0 ? gap_end : from);
+    return iterator;
+}
+
+bool table_iterator_next(struct engine_iterator *iterator)
+{
+    bool is_live = false;
+    while (step(iterator, &is_live)) {
+        if (is_live) {
+            iterator->snapshot->scans->rows++;
+            gap_scan_reach(&iterator->scan, iterator->key);
+            return true;
+        }
+        iterator->snapshot->scans->skipped++;
+        const struct bytes gap_end = gap_scan_jump(&iterator->scan, iterator->key);
+        if (gap_end.size > 0) {
+            seek(iterator, gap_end);
+        } else {
+            /* A few deletions in the layers may join many short runs of them below. */
+            iterator->scan.skipped += 1 + (iterator->below_is_used ? iterator->below_skipped : 0);
+        }
+    }
+    if (table_iterator_error(iterator) == Q_OK) {
+        gap_scan_reach(&iterator->scan, bound_of(iterator));
+    }
+    return false;
+}
+
+struct bytes table_iterator_key(const struct engine_iterator *iterator)
+{
+    return iterator->key;
+}
+
+struct bytes table_iterator_value(const struct engine_iterator *iterator)
+{
+    return iterator->value;
+}
+
+int table_iterator_error(const struct engine_iterator *iterator)
+{
+    return iterator->below->iterator_error(iterator->of_below);
+}
+
+void table_iterator_free(struct engine_iterator *iterator)
+{
+    if (iterator != NULL) {
+        iterator->below->iterator_free(iterator->of_below);
+        table_snapshot_free(iterator->snapshot);
+        buf_deinit(&iterator->scan.since);
+        buf_deinit(&iterator->scan_below.since);
+        buf_deinit(&iterator->below_until);
+        heap_free(iterator);
+    }
+}

@@ -1,0 +1,76 @@
+/* Snapshots and iterators of the table: its unflushed layers as they were, over the engine below.
+ *
+ * A layer that is being flushed may be below already; seeing it twice changes nothing.
+ */
+#ifndef Q_STORE_CACHE_WRITE_CACHE_VIEW_H
+#define Q_STORE_CACHE_WRITE_CACHE_VIEW_H
+
+#include "store/cache/gaps.h"
+#include "store/cache/memtable.h"
+
+#include <pthread.h>
+
+#define TABLE_LAYERS_MAX 4
+
+/* Guards the active layer while other threads have snapshots of it
+ * (store/cache/write_cache_reader.h). They hold it for one search in memory, and never during I/O.
+ */
+struct layer_lock {
+    pthread_mutex_t mutex;
+    size_t snapshot_count; /* Only the table's owner uses it. */
+};
+
+/* The table's owner calls these around each change of the active layer. */
+static inline void layer_lock_enter(struct layer_lock *lock)
+{
+    if (lock->snapshot_count > 0) {
+        (void)pthread_mutex_lock(&lock->mutex); /* A default mutex reports no errors. */
+    }
+}
+
+static inline void layer_lock_leave(struct layer_lock *lock)
+{
+    if (lock->snapshot_count > 0) {
+        (void)pthread_mutex_unlock(&lock->mutex);
+    }
+}
+
+/* What the scans of one table, or of one of its readers, share. */
+struct table_scans {
+    struct gaps gaps; /* Of the table's newest state. */
+    /* Of the engine below, apart from rows that a layer still has. Its iterator looks for its own
+     * next row, even if a layer has an earlier one. */
+    struct gaps gaps_below;
+    bool ignores_gaps;      /* The engine below is being written directly. */
+    pthread_mutex_t *mutex; /* Borrowed from the layer_lock; NULL for the owner's scans. */
+    uint64_t seeks;
+    uint64_t rows;    /* Live rows of scans, and gets at a snapshot. */
+    uint64_t skipped; /* Deleted rows, in the layers and below. */
+};
+
+/* The layer has been written below, and leaves the table. */
+void table_scans_note_flush(struct table_scans *scans, const struct memtable *layer);
+
+/* Holds the layers, newest first. The caller owns it: table_snapshot_free. */
+struct engine_snapshot *table_snapshot_new(struct engine *below,
+                                           struct table_scans *scans,
+                                           struct memtable *const *layers,
+                                           size_t layer_count);
+void table_snapshot_free(struct engine_snapshot *snapshot);
+/* As `get`. The value is pinned in the engine below, or else has no pin and is borrowed from the
+ * snapshot. */
+int table_snapshot_get(const struct engine_snapshot *snapshot,
+                       struct bytes key,
+                       struct engine_value *out_value);
+
+/* Keeps the snapshot alive. This and the following are the operations of store/engine.h. */
+struct engine_iterator *table_iterator_new(struct engine_snapshot *snapshot,
+                                           struct bytes from,
+                                           struct bytes to);
+bool table_iterator_next(struct engine_iterator *iterator);
+struct bytes table_iterator_key(const struct engine_iterator *iterator);
+struct bytes table_iterator_value(const struct engine_iterator *iterator);
+int table_iterator_error(const struct engine_iterator *iterator);
+void table_iterator_free(struct engine_iterator *iterator);
+
+#endif

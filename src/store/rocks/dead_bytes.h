@@ -1,0 +1,46 @@
+/* An estimate of the bytes in an engine's files that later writes have made obsolete, by range.
+ *
+ * Ranges are coarse: keys are told apart by their first DEAD_PREFIX_SIZE bytes, which are the
+ * shard and the kind of row. A wrong estimate costs a needless compaction or a late one, no more.
+ */
+#ifndef Q_STORE_ROCKS_DEAD_BYTES_H
+#define Q_STORE_ROCKS_DEAD_BYTES_H
+
+#include "base/bytes.h"
+
+#define DEAD_PREFIX_SIZE 5
+
+struct dead_range {
+    uint64_t first; /* Prefixes, both included. */
+    uint64_t last;
+    uint64_t size;
+};
+
+/* Zeroed: none. */
+struct dead_bytes {
+    struct dead_range *ranges; /* Owned; disjoint and ascending. */
+    size_t count;
+};
+
+uint64_t dead_bytes_prefix_of(struct bytes key);
+
+/* Keys that enclose a range: all of its keys are in [from, to). */
+struct dead_bounds {
+    uint8_t from[DEAD_PREFIX_SIZE];
+    uint8_t to[DEAD_PREFIX_SIZE + 8];
+};
+struct dead_bounds dead_bytes_bounds_of(const struct dead_range *range);
+
+/* Ranges that overlap become one. */
+void dead_bytes_add(struct dead_bytes *garbage, struct dead_range range);
+/* Takes up to range.size from the ranges that overlap `range`. Returns their size before that. */
+uint64_t dead_bytes_remove(struct dead_bytes *garbage, struct dead_range range);
+uint64_t dead_bytes_size(const struct dead_bytes *garbage);
+void dead_bytes_deinit(struct dead_bytes *garbage);
+
+/* The estimate outlives the process in a file that is not synced. One that is missing or damaged
+ * reads as no garbage, and a failure to write it is ignored. */
+void dead_bytes_load(struct dead_bytes *garbage, const char *path);
+void dead_bytes_save(const struct dead_bytes *garbage, const char *path);
+
+#endif

@@ -1,0 +1,42 @@
+/* What the table files of a database say about the space that compacting them takes and frees.
+ * Internal to store/rocks*. All of it may block, so it is not for the event loop. */
+#ifndef Q_STORE_ROCKS_ROCKS_LAYOUT_H
+#define Q_STORE_ROCKS_ROCKS_LAYOUT_H
+
+#include "base/bytes.h"
+
+#include <rocksdb/c.h>
+#include <stdatomic.h>
+
+/* In bytes. */
+struct rocks_layout {
+    uint64_t size;
+    uint64_t unmerged;       /* Above the last level: these rows may hide as many older ones. */
+    uint64_t compaction_max; /* About the input of the largest single compaction. */
+};
+
+struct rocks_layout rocks_layout_of(rocksdb_t *db);
+
+/* Call before compacting the keys from `from` to `to`. A flush is ingested into the lowest free
+ * level, where it can span the whole level below. Its compaction would then rewrite all of that
+ * before it frees anything. This has each file that overlaps more than `overlap_max` bytes
+ * rewritten first, which splits it. */
+void rocks_layout_split_wide(rocksdb_t *db,
+                             struct bytes from,
+                             struct bytes to,
+                             uint64_t overlap_max);
+
+/* Whether all live rows fit in `size` bytes without compression. Reads them until they do not, or
+ * until *is_cancelled. */
+bool rocks_layout_rows_fit(rocksdb_t *db, uint64_t size, const atomic_bool *is_cancelled);
+
+/* Deletes the table files that are neither live nor being read. RocksDB looks for them only when a
+ * compaction or an iterator ends. If a get or a flush was the last to use a compaction's input,
+ * that input would stay until the end of the next compaction. */
+void rocks_layout_delete_obsolete(rocksdb_t *db, const char *directory);
+
+/* Call when a compaction begins. The input of an earlier one stays on the disk while an iterator
+ * reads it. This waits for its deletion, for up to ten minutes, if the disk cannot hold both. */
+void rocks_layout_await_space(rocksdb_t *db, const char *directory);
+
+#endif

@@ -1,0 +1,58 @@
+/* Writes sorted batches as RocksDB files, and decides how urgent flushes and compactions are.
+ *
+ * Internal to store/rocks*. Through RocksDB's memtable, a flush would be copied twice more, and
+ * could not be paced (store/rocks/rocks_pace.h).
+ */
+#ifndef Q_STORE_ROCKS_ROCKS_LOAD_H
+#define Q_STORE_ROCKS_ROCKS_LOAD_H
+
+#include "store/rocks/rocks_below_cache.h"
+#include "store/rocks/rocks_pace.h"
+
+#include <rocksdb/c.h>
+
+struct compaction_gate;
+struct rocks_loader;
+
+/* Before the database is opened with `options`, which are borrowed. The caller owns it, and frees
+ * it after the database is closed. */
+struct rocks_loader *rocks_loader_new(const char *directory,
+                                      rocksdb_options_t *options,
+                                      const struct rocks_settings *settings);
+void rocks_loader_free(struct rocks_loader *loader);
+/* From now on, compactions wait for disk space (rocks_layout_await_space). */
+void rocks_loader_note_open(struct rocks_loader *loader, rocksdb_t *db);
+struct rocks_pace *rocks_loader_pace(struct rocks_loader *loader);
+struct compaction_gate *rocks_loader_gate(struct rocks_loader *loader);
+
+/* In any thread, before and after an ingestion of files that the loader has not written. As after a
+ * start, compactions count as large until a later flush finds none of those in level 0. */
+void rocks_loader_set_ingesting(struct rocks_loader *loader, bool is_ingesting);
+/* In any thread: see rocks_level0_may_batch. */
+bool rocks_loader_may_batch(struct rocks_loader *loader);
+
+/* Sets the pace of compactions by their backlog. Returns how many ms a flush may wait for them. */
+uint64_t rocks_loader_check_backlog(struct rocks_loader *loader, rocksdb_t *db, bool is_batching);
+/* In any thread: slows compactions down again once their backlog has shrunk, because the next flush
+ * may be far off. */
+void rocks_loader_relax(struct rocks_loader *loader, rocksdb_t *db, bool is_batching);
+/* Before each batch: checks the backlog until the batch need wait no longer. */
+void rocks_loader_throttle(struct rocks_loader *loader, rocksdb_t *db, bool is_batching);
+/* A batch as rocks_open_below_table wants it, atomically and durably. Returns NULL, or RocksDB's
+ * text of the error, which the caller frees. */
+char *rocks_load(struct rocks_loader *loader,
+                 rocksdb_t *db,
+                 const struct engine_operation *operations,
+                 size_t count);
+
+/* When the sync of its manifest fails, RocksDB deletes the file that it was ingesting, though the
+ * manifest may name it. If the `*error` of an open is that: puts the file back, opens, and frees
+ * and clears the error. Else NULL, and all is as it was. */
+rocksdb_t *rocks_open_after_failed_load(const char *directory,
+                                        const rocksdb_options_t *options,
+                                        char **error);
+/* Opens after files were linked into the directory. The manifest has each file's size and unique
+ * id, so the result is NULL if one is wrong. */
+rocksdb_t *rocks_open_relinked(const char *directory, const rocksdb_options_t *options);
+
+#endif

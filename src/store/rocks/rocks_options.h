@@ -1,0 +1,35 @@
+/* The options of a database. Internal to store/rocks*. */
+#ifndef Q_STORE_ROCKS_ROCKS_OPTIONS_H
+#define Q_STORE_ROCKS_ROCKS_OPTIONS_H
+
+#include <inttypes.h>
+#include <rocksdb/c.h>
+#include <stdbool.h>
+#include <stdio.h>
+
+/* The options with which a database is opened. The caller owns them. */
+rocksdb_options_t *rocks_options_new(size_t cache_size);
+/* Changes them for a database that serves no clients, and whose lookups mostly find their key. */
+void rocks_options_set_scratch(rocksdb_options_t *options);
+/* A copy for writing a file whose filter is not partitioned, which saves each lookup a search of
+ * the filter's index. The caller owns it. */
+rocksdb_options_t *rocks_options_with_whole_filter(rocksdb_options_t *options);
+/* The filter of a file with more rows must be partitioned, or a cache of this size may not keep it.
+ */
+size_t rocks_whole_filter_rows_max(size_t cache_size);
+/* Makes compactions read many blocks at once. Returns the size of the buffer that each input file
+ * then has, or 0 if there is none. A buffer grows to the size of the file's largest block. */
+size_t rocks_options_set_readahead(rocksdb_options_t *options);
+
+/* A boolean option takes 0 or 1. RocksDB writes and syncs a file before this returns. */
+static inline void rocks_set_option(rocksdb_t *db, const char *name, uint64_t number)
+{
+    char text[24];
+    (void)snprintf(text, sizeof text, "%" PRIu64, number);
+    const char *const value = text;
+    char *error = NULL;
+    rocksdb_set_options(db, 1, &name, &value, &error);
+    rocksdb_free(error); /* Only the copy of the options in a file can fail. */
+}
+
+#endif

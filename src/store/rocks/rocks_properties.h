@@ -1,0 +1,39 @@
+/* The properties and statistics that the store reads from RocksDB. Internal to store/rocks*.
+ *
+ * Their names and texts are no stable interface, and one that is not understood reads as zero. So
+ * rocks_check_library tries each of them on a small database before a node starts.
+ */
+#ifndef Q_STORE_ROCKS_ROCKS_PROPERTIES_H
+#define Q_STORE_ROCKS_ROCKS_PROPERTIES_H
+
+#include <rocksdb/c.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+enum rocks_property {
+    ROCKS_BACKGROUND_ERRORS,
+    ROCKS_KEYS,
+    ROCKS_LIVE_SIZE,
+    ROCKS_OLDEST_SNAPSHOT, /* Its sequence number. */
+    ROCKS_PENDING_SIZE,
+    ROCKS_RUNNING_COMPACTIONS,
+    ROCKS_SNAPSHOTS,
+    ROCKS_PROPERTY_COUNT
+};
+uint64_t rocks_number(rocksdb_t *db, enum rocks_property property);
+
+static inline bool rocks_is_compacting(rocksdb_t *db)
+{
+    return rocks_number(db, ROCKS_RUNNING_COMPACTIONS) > 0;
+}
+
+struct level0_size {
+    uint64_t files;
+    uint64_t mib;
+};
+struct level0_size rocks_level0_measure(rocksdb_t *db);
+
+/* Bytes of all keys and values before compression. It may open every table file. */
+uint64_t rocks_raw_size(rocksdb_t *db);
+
+#endif

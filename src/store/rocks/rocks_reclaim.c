@@ -1,0 +1,513 @@
+#include "store/rocks/rocks_reclaim.h"
+
+#include "base/check.h"
+#include "base/min_max.h"
+#include "base/os/clock.h"
+#include "base/os/heap.h"
+#include "base/os/thread.h"
+#include "store/rocks/dead_bytes.h"
+#include "store/rocks/full_compaction_backoff.h"
+#include "store/rocks/rocks_layout.h"
+#include "store/rocks/rocks_level0.h"
+#include "store/rocks/rocks_options.h"
+
+#include <pthread.h>
+#include <stdio.h>
+
+#define FILE_NAME "/GARBAGE"
+
+/* Old values that one flush looks up, for its deletions and for its small values each. */
+#define SAMPLES_MAX 256
+/* A value below this size may stand for a deletion, as a leaderless tombstone does. */
+#define SMALL_VALUE_SIZE 256
+
+/* A compaction is worth it from so much garbage on, and from this part of what it rewrites. */
+#define BUSY_SIZE_MIN  ((uint64_t)64 * 1024 * 1024)
+#define BUSY_PART      2
+#define EAGER_SIZE_MIN ((uint64_t)64 * 1024)
+#define EAGER_PART     50
+#define SMALL_SIZE_MIN ((uint64_t)1024 * 1024)
+#define SMALL_PART     5
+/* Garbage that is not worth it is looked at again so seldom. */
+#define LOOK_MS 1000
+/* For the files that RocksDB writes besides tables. */
+#define FREE_MIN ((uint64_t)1024 * 1024)
+
+#define LAST_PREFIX (((uint64_t)1 << 8 * DEAD_PREFIX_SIZE) - 1)
+
+#define BOTTOMMOST_FORCE_OPTIMIZED 3 /* Ingested tombstones may be in the last level already. */
+
+struct reclaimer {
+    rocksdb_t *db;              /* Borrowed. */
+    struct rocks_pace *pace;    /* Borrowed. */
+    pthread_mutex_t lock;       /* Of `garbage` and its file. */
+    pthread_mutex_t compacting; /* Held while a range is chosen and compacted. */
+    struct dead_bytes garbage;
+    struct dead_bytes sampled; /* The flusher's. */
+    /* The part of `garbage` that a snapshot may have kept through a compaction. It is compacted
+     * once more, when no snapshot is older than `pinned_sequence`. All three are under
+     * `compacting`. */
+    struct dead_bytes pinned;
+    uint64_t pinned_sequence;
+    uint64_t unpinned_size; /* Of what is due for that second compaction. */
+    /* Under `compacting`. The writes up to `clean_sequence` have left no garbage, as a compaction
+     * of all keys has shown. */
+    uint64_t clean_sequence;
+
+    pthread_t thread;
+    struct thorough_pause pause; /* The thread's, while there is one. */
+    bool has_shortage_ended;     /* Since the last thread was started. */
+    struct reclaim_order order;  /* Of the thread. */
+    uint64_t next_at_ms;
+    atomic_uint_fast64_t reclaims;
+    atomic_uint_fast64_t judged_garbage; /* Its size when it was last looked at in vain. */
+    uint64_t counted_garbage; /* Its size, and what was free, when the live rows did not fit. */
+    uint64_t counted_free;
+    atomic_bool is_reclaiming;
+    atomic_bool is_done;
+    atomic_bool is_closing;
+    atomic_bool is_batching; /* As RocksDB was last told. */
+    bool has_thread;
+    bool is_paused;  /* RocksDB's own compactions are. */
+    char *directory; /* Owned. */
+    char path[];     /* Of the file that stores `garbage`. */
+};
+
+uint64_t reclaimer_size_of(const struct reclaimer *reclaimer, struct bytes from, struct bytes to)
+{
+    const char *start = (const char *)from.data;
+    const char *limit = (const char *)to.data;
+    uint64_t size = 0;
+    char *error = NULL;
+    rocksdb_approximate_sizes(reclaimer->db, 1, &start, &from.size, &limit, &to.size, &size,
+                              &error);
+    rocksdb_free(error); /* Reads will meet it, too. */
+    return size;
+}
+
+/* ---- estimating ---- */
+
+static bool is_candidate(const struct engine_operation *operation, enum engine_operation_kind kind)
+{
+    return operation->kind == kind && operation->value.size < SMALL_VALUE_SIZE;
+}
+
+static uint64_t freed_by(const struct reclaimer *reclaimer,
+                         const rocksdb_readoptions_t *read,
+                         const struct engine_operation *operation)
+{
+    char *error = NULL;
+    rocksdb_pinnableslice_t *old = rocksdb_get_pinned(
+        reclaimer->db, read, (const char *)operation->key.data, operation->key.size, &error);
+    rocksdb_free(error);
+    size_t size = 0;
+    if (old != NULL) {
+        (void)rocksdb_pinnableslice_value(old, &size);
+    }
+    const size_t key_count = old != NULL ? 2 : 1; /* The tombstone is garbage itself. */
+    rocksdb_pinnableslice_destroy(old);
+    if (operation->kind == ENGINE_DELETE) {
+        return size + key_count * operation->key.size;
+    }
+    return size >= (size_t)2 * SMALL_VALUE_SIZE ? size - operation->value.size : 0;
+}
+
+static void sample_rows(struct reclaimer *reclaimer,
+                        const struct engine_operation *operations,
+                        size_t count,
+                        enum engine_operation_kind kind)
+{
+    size_t candidates = 0;
+    for (size_t i = 0; i < count; i++) {
+        candidates += is_candidate(&operations[i], kind);
+    }
+    const size_t stride = candidates / SAMPLES_MAX + 1;
+    rocksdb_readoptions_t *read = rocksdb_readoptions_create();
+    rocksdb_readoptions_set_fill_cache(read, 0);
+    for (size_t i = 0, seen = 0; i < count; i++) {
+        if (!is_candidate(&operations[i], kind) || seen++ % stride != stride / 2) {
+            continue;
+        }
+        const uint64_t size = freed_by(reclaimer, read, &operations[i]) * stride;
+        const uint64_t prefix = dead_bytes_prefix_of(operations[i].key);
+        if (size > 0) {
+            dead_bytes_add(&reclaimer->sampled, (struct dead_range){prefix, prefix, size});
+        }
+    }
+    rocksdb_readoptions_destroy(read);
+}
+
+void reclaimer_sample(struct reclaimer *reclaimer,
+                      const struct engine_operation *operations,
+                      size_t count)
+{
+    dead_bytes_deinit(&reclaimer->sampled);
+    for (size_t i = 0; i < count && operations[i].kind == ENGINE_DELETE_RANGE; i++) {
+        const struct engine_operation *range = &operations[i];
+        const uint64_t size = reclaimer_size_of(reclaimer, range->key, range->value);
+        if (size > 0) {
+            dead_bytes_add(&reclaimer->sampled,
+                           (struct dead_range){dead_bytes_prefix_of(range->key),
+                                               dead_bytes_prefix_of(range->value), size});
+        }
+    }
+    sample_rows(reclaimer, operations, count, ENGINE_DELETE);
+    sample_rows(reclaimer, operations, count, ENGINE_PUT);
+}
+
+void reclaimer_loaded(struct reclaimer *reclaimer)
+{
+    if (reclaimer->sampled.count == 0) {
+        return;
+    }
+    Q_CHECK(pthread_mutex_lock(&reclaimer->lock) == 0);
+    for (size_t i = 0; i < reclaimer->sampled.count; i++) {
+        dead_bytes_add(&reclaimer->garbage, reclaimer->sampled.ranges[i]);
+    }
+    dead_bytes_save(&reclaimer->garbage, reclaimer->path);
+    Q_CHECK(pthread_mutex_unlock(&reclaimer->lock) == 0);
+}
+
+/* ---- compacting ---- */
+
+static uint64_t stored_in(const struct reclaimer *reclaimer, const struct dead_range *range)
+{
+    const struct dead_bounds bounds = dead_bytes_bounds_of(range);
+    return reclaimer_size_of(reclaimer, bytes_of(bounds.from, sizeof bounds.from),
+                             bytes_of(bounds.to, sizeof bounds.to));
+}
+
+static uint64_t part_of(struct reclaim_order order)
+{
+    return order.is_eager ? EAGER_PART : order.stays_small ? SMALL_PART : BUSY_PART;
+}
+
+static bool is_worth_it(const struct reclaimer *reclaimer, const struct dead_range *range)
+{
+    return range->size >= stored_in(reclaimer, range) / part_of(reclaimer->order);
+}
+
+/* The first range from `from` on that is worth it, with those behind it that are as well: files
+ * span many ranges, and would be rewritten for each. Its size is 0 when there is none. */
+static struct dead_range choose(const struct reclaimer *reclaimer,
+                                const struct dead_bytes *garbage,
+                                size_t *from)
+{
+    struct dead_range chosen = {0};
+    for (; *from < garbage->count; ++*from) {
+        const struct dead_range *next = &garbage->ranges[*from];
+        const struct dead_range joined = {chosen.size > 0 ? chosen.first : next->first, next->last,
+                                          chosen.size + next->size};
+        if (is_worth_it(reclaimer, &joined)) {
+            chosen = joined;
+        } else if (chosen.size > 0) {
+            break;
+        }
+    }
+    return chosen;
+}
+
+/* A compaction writes at most what is alive before it frees anything. */
+static bool fits(const struct reclaimer *reclaimer, uint64_t garbage)
+{
+    if (reclaimer->order.free >= reclaimer->order.need ||
+        reclaimer->order.free >= rocks_layout_of(reclaimer->db).compaction_max + FREE_MIN) {
+        return true;
+    }
+    const double raw = (double)rocks_raw_size(reclaimer->db);
+    const double alive = raw > (double)garbage ? 1 - (double)garbage / raw : 0;
+    const double size = (double)rocks_number(reclaimer->db, ROCKS_LIVE_SIZE);
+    const double margin = 0.1; /* For the error of the estimate. */
+    return size * (alive + margin) + (double)FREE_MIN < (double)reclaimer->order.free;
+}
+
+/* A compaction frees the values that were replaced up to this sequence number. */
+static uint64_t freeable_sequence(const struct reclaimer *reclaimer)
+{
+    const uint64_t latest = rocksdb_get_latest_sequence_number(reclaimer->db);
+    return rocks_number(reclaimer->db, ROCKS_SNAPSHOTS) > 0
+               ? rocks_number(reclaimer->db, ROCKS_OLDEST_SNAPSHOT)
+               : latest;
+}
+
+/* Ends a compaction of `range` that has freed at most `freed_max` raw bytes. RocksDB does not come
+ * back to values that a snapshot has kept, so the rest stays garbage. Returns its size. */
+static uint64_t settle_garbage(struct reclaimer *reclaimer,
+                               struct dead_range range,
+                               uint64_t freed_max)
+{
+    Q_CHECK(pthread_mutex_lock(&reclaimer->lock) == 0);
+    const struct dead_range gone = {
+        range.first, range.last, min_u64(range.size, max_u64(freed_max, reclaimer->unpinned_size))};
+    const uint64_t size = min_u64(range.size, dead_bytes_remove(&reclaimer->garbage, gone));
+    range.size = minus_u64(size, gone.size);
+    reclaimer->unpinned_size = minus_u64(reclaimer->unpinned_size, size);
+    if (range.size > 0) {
+        dead_bytes_add(&reclaimer->pinned, range);
+    }
+    dead_bytes_save(&reclaimer->garbage, reclaimer->path);
+    Q_CHECK(pthread_mutex_unlock(&reclaimer->lock) == 0);
+    return range.size;
+}
+
+static void compact(struct reclaimer *reclaimer, struct dead_range range)
+{
+    const uint64_t sequence = rocksdb_get_latest_sequence_number(reclaimer->db);
+    const uint64_t freeable = freeable_sequence(reclaimer);
+    const bool is_pinned = freeable < sequence;
+    /* RocksDB would skip the output of a running compaction, which may have had older snapshots. */
+    const bool is_complete =
+        range.first == 0 && range.last == LAST_PREFIX && !rocks_is_compacting(reclaimer->db);
+    const uint64_t raw_size = is_pinned ? rocks_raw_size(reclaimer->db) : 0;
+    const struct dead_bounds bounds = dead_bytes_bounds_of(&range);
+    rocks_layout_split_wide(reclaimer->db, bytes_of(bounds.from, sizeof bounds.from),
+                            bytes_of(bounds.to, sizeof bounds.to), ROCKS_COMPACTION_SIZE_MAX);
+    rocksdb_compactoptions_t *options = rocksdb_compactoptions_create();
+    rocksdb_compactoptions_set_exclusive_manual_compaction(options, 0);
+    rocksdb_compactoptions_set_bottommost_level_compaction(options, BOTTOMMOST_FORCE_OPTIMIZED);
+    rocksdb_compact_range_opt(reclaimer->db, options, (const char *)bounds.from, sizeof bounds.from,
+                              (const char *)bounds.to, sizeof bounds.to);
+    rocksdb_compactoptions_destroy(options);
+    if (atomic_load(&reclaimer->is_closing)) {
+        return; /* It was cut short. */
+    }
+    const uint64_t freed_max =
+        is_pinned ? minus_u64(raw_size, rocks_raw_size(reclaimer->db)) : UINT64_MAX;
+    if (settle_garbage(reclaimer, range, freed_max) > 0) {
+        reclaimer->pinned_sequence = sequence;
+    }
+    if (is_complete) {
+        reclaimer->clean_sequence = freeable;
+    }
+    atomic_fetch_add(&reclaimer->reclaims, 1);
+}
+
+static uint64_t size_min(struct reclaim_order order)
+{
+    return order.is_eager ? EAGER_SIZE_MIN : order.stays_small ? SMALL_SIZE_MIN : BUSY_SIZE_MIN;
+}
+
+/* On a nearly full disk the estimate's margin is more than is free, so the rows are counted. */
+static bool live_rows_fit(struct reclaimer *reclaimer, uint64_t garbage, bool is_thorough)
+{
+    const uint64_t free = reclaimer->order.free;
+    const bool has_changed = is_thorough || garbage > reclaimer->counted_garbage + EAGER_SIZE_MIN ||
+                             garbage < reclaimer->counted_garbage ||
+                             free > reclaimer->counted_free + FREE_MIN;
+    if (!has_changed || rocks_number(reclaimer->db, ROCKS_SNAPSHOTS) > 0) {
+        return false; /* A compaction also writes the rows that a snapshot sees. */
+    }
+    if (rocks_layout_rows_fit(reclaimer->db, free - FREE_MIN, &reclaimer->is_closing)) {
+        return true;
+    }
+    reclaimer->counted_garbage = garbage;
+    reclaimer->counted_free = free;
+    return false;
+}
+
+/* Whether to compact *range, which has the most garbage. It may be widened to all keys. */
+static bool decide(struct reclaimer *reclaimer,
+                   struct dead_range *range,
+                   uint64_t all_garbage,
+                   bool is_thorough)
+{
+    const struct reclaim_order order = reclaimer->order;
+    const bool has_garbage = range->size >= size_min(order);
+    if (has_garbage && fits(reclaimer, range->size)) {
+        return true;
+    }
+    if (!order.stays_small) {
+        return false;
+    }
+    const struct rocks_layout layout = rocks_layout_of(reclaimer->db);
+    const bool has_unmerged =
+        layout.unmerged >= SMALL_SIZE_MIN && layout.unmerged >= layout.size / part_of(order);
+    *range = (struct dead_range){0, LAST_PREFIX, all_garbage};
+    return (has_garbage || has_unmerged || is_thorough) &&
+           (fits(reclaimer, all_garbage) || live_rows_fit(reclaimer, all_garbage, is_thorough));
+}
+
+/* Takes what a compaction could not free yet out of `garbage`, and returns its size. */
+static uint64_t leave_out_pinned(struct reclaimer *reclaimer, struct dead_bytes *garbage)
+{
+    if (freeable_sequence(reclaimer) >= reclaimer->pinned_sequence) {
+        reclaimer->unpinned_size += dead_bytes_size(&reclaimer->pinned);
+        dead_bytes_deinit(&reclaimer->pinned);
+    }
+    for (size_t i = 0; i < reclaimer->pinned.count; i++) {
+        (void)dead_bytes_remove(garbage,
+                                reclaimer->pinned.ranges[i]); /* The rest is summed later. */
+    }
+    return dead_bytes_size(&reclaimer->pinned);
+}
+
+/* One compaction: what is free is to be measured anew for the next. */
+static void *run(void *context)
+{
+    struct reclaimer *reclaimer = context;
+    if (reclaimer->order.is_batching != reclaimer_is_batching(reclaimer)) {
+        rocks_level0_set_batching(reclaimer->db, reclaimer->order.is_batching);
+        atomic_store(&reclaimer->is_batching, reclaimer->order.is_batching);
+    }
+    if (!rocks_is_compacting(reclaimer->db)) {
+        rocks_layout_delete_obsolete(reclaimer->db, reclaimer->directory);
+    }
+    struct dead_bytes garbage = {0};
+    Q_CHECK(pthread_mutex_lock(&reclaimer->compacting) == 0);
+    Q_CHECK(pthread_mutex_lock(&reclaimer->lock) == 0);
+    for (size_t i = 0; i < reclaimer->garbage.count; i++) {
+        dead_bytes_add(&garbage, reclaimer->garbage.ranges[i]);
+    }
+    Q_CHECK(pthread_mutex_unlock(&reclaimer->lock) == 0);
+    const uint64_t pinned = leave_out_pinned(reclaimer, &garbage);
+    struct dead_range best = {0};
+    for (size_t from = 0; from < garbage.count;) {
+        const struct dead_range range = choose(reclaimer, &garbage, &from);
+        best = range.size > best.size ? range : best;
+    }
+    const uint64_t all_garbage = dead_bytes_size(&garbage);
+    dead_bytes_deinit(&garbage);
+    const uint64_t began_ms = clock_monotonic_ms();
+    const bool is_thorough = reclaimer->order.is_thorough &&
+                             thorough_pause_is_over(&reclaimer->pause, began_ms) &&
+                             freeable_sequence(reclaimer) > reclaimer->clean_sequence;
+    const uint64_t size = rocks_number(reclaimer->db, ROCKS_LIVE_SIZE);
+    if (decide(reclaimer, &best, all_garbage, is_thorough)) {
+        atomic_store(&reclaimer->is_reclaiming, true);
+        compact(reclaimer, best);
+        atomic_store(&reclaimer->judged_garbage, 0);
+        atomic_store(&reclaimer->is_reclaiming, false);
+    } else {
+        atomic_store(&reclaimer->judged_garbage, all_garbage + pinned);
+    }
+    if (is_thorough && best.last == LAST_PREFIX) {
+        const uint64_t now_ms = clock_monotonic_ms();
+        thorough_pause_begin(&reclaimer->pause, now_ms, now_ms - began_ms);
+    }
+    thorough_pause_note_sizes(&reclaimer->pause, size,
+                              rocks_number(reclaimer->db, ROCKS_LIVE_SIZE));
+    Q_CHECK(pthread_mutex_unlock(&reclaimer->compacting) == 0);
+    atomic_store(&reclaimer->is_done, true);
+    return NULL;
+}
+
+static void join(struct reclaimer *reclaimer)
+{
+    Q_CHECK(pthread_join(reclaimer->thread, NULL) == 0);
+    reclaimer->has_thread = false;
+    reclaimer->next_at_ms = clock_monotonic_ms() + LOOK_MS;
+}
+
+/* ---- what others call ---- */
+
+struct reclaimer *reclaimer_new(const char *directory, rocksdb_t *db, struct rocks_pace *pace)
+{
+    const size_t directory_size = strlen(directory) + 1;
+    const size_t path_size = strlen(directory) + sizeof FILE_NAME;
+    struct reclaimer *reclaimer = heap_alloc(sizeof *reclaimer + path_size);
+    (void)snprintf(reclaimer->path, path_size, "%s" FILE_NAME, directory);
+    reclaimer->directory = memcpy(heap_alloc_raw(directory_size), directory, directory_size);
+    reclaimer->db = db;
+    reclaimer->pace = pace;
+    Q_CHECK(pthread_mutex_init(&reclaimer->lock, NULL) == 0);
+    Q_CHECK(pthread_mutex_init(&reclaimer->compacting, NULL) == 0);
+    dead_bytes_load(&reclaimer->garbage, reclaimer->path);
+    return reclaimer;
+}
+
+void reclaimer_free(struct reclaimer *reclaimer)
+{
+    if (reclaimer == NULL) {
+        return;
+    }
+    if (reclaimer->has_thread) {
+        atomic_store(&reclaimer->is_closing, true);
+        rocksdb_disable_manual_compaction(reclaimer->db);
+        join(reclaimer);
+    }
+    dead_bytes_deinit(&reclaimer->garbage);
+    dead_bytes_deinit(&reclaimer->sampled);
+    dead_bytes_deinit(&reclaimer->pinned);
+    Q_CHECK(pthread_mutex_destroy(&reclaimer->lock) == 0);
+    Q_CHECK(pthread_mutex_destroy(&reclaimer->compacting) == 0);
+    heap_free(reclaimer->directory);
+    heap_free(reclaimer);
+}
+
+void reclaimer_note_options(struct reclaimer *reclaimer, rocksdb_options_t *options)
+{
+    reclaimer->is_paused = rocksdb_options_get_disable_auto_compactions(options) != 0;
+}
+
+bool reclaimer_purge(struct reclaimer *reclaimer, struct bytes from, struct bytes to, uint64_t free)
+{
+    /* Only rows outside of the range are written again. */
+    const uint64_t all = rocks_number(reclaimer->db, ROCKS_LIVE_SIZE);
+    const uint64_t dead = reclaimer_size_of(reclaimer, from, to);
+    const uint64_t alive = all > dead ? all - dead : 0;
+    if (free < alive + FREE_MIN && free < 2 * ROCKS_COMPACTION_SIZE_MAX) {
+        return false;
+    }
+    rocks_pace_set_reason(reclaimer->pace, PACE_FOR_INGESTION, true);
+    Q_CHECK(pthread_mutex_lock(&reclaimer->compacting) == 0);
+    compact(reclaimer,
+            (struct dead_range){dead_bytes_prefix_of(from), dead_bytes_prefix_of(to), UINT64_MAX});
+    Q_CHECK(pthread_mutex_unlock(&reclaimer->compacting) == 0);
+    rocks_pace_set_reason(reclaimer->pace, PACE_FOR_INGESTION, false);
+    return true;
+}
+
+struct rocks_usage reclaimer_usage(struct reclaimer *reclaimer)
+{
+    Q_CHECK(pthread_mutex_lock(&reclaimer->lock) == 0);
+    const uint64_t garbage = dead_bytes_size(&reclaimer->garbage);
+    Q_CHECK(pthread_mutex_unlock(&reclaimer->lock) == 0);
+    return (struct rocks_usage){
+        .size = rocks_number(reclaimer->db, ROCKS_LIVE_SIZE),
+        .garbage = garbage,
+        .is_batching = reclaimer_is_batching(reclaimer),
+        .reclaims = atomic_load(&reclaimer->reclaims),
+        .is_reclaiming = atomic_load(&reclaimer->is_reclaiming) ||
+                         garbage > atomic_load(&reclaimer->judged_garbage) + SMALL_SIZE_MIN,
+        .is_compacting = rocks_is_compacting(reclaimer->db),
+    };
+}
+
+bool reclaimer_is_batching(const struct reclaimer *reclaimer)
+{
+    return atomic_load(&reclaimer->is_batching);
+}
+
+void reclaimer_run(struct reclaimer *reclaimer, struct reclaim_order order)
+{
+    rocks_pace_set_reason(reclaimer->pace, PACE_FOR_SPACE, order.needs_space);
+    if (reclaimer->has_thread && atomic_load(&reclaimer->is_done)) {
+        join(reclaimer);
+    }
+    reclaimer->has_shortage_ended |= !order.has_shortage;
+    const struct rocks_usage usage = reclaimer_usage(reclaimer);
+    if (order.free < FREE_MIN) {
+        return;
+    }
+    const bool is_short = order.free < order.need;
+    if (is_short != reclaimer->is_paused) {
+        rocks_set_option(reclaimer->db, "disable_auto_compactions", is_short);
+        reclaimer->is_paused = is_short;
+    }
+    const bool has_work = usage.garbage >= size_min(order) || order.stays_small ||
+                          order.is_batching != usage.is_batching;
+    if (!has_work || reclaimer->has_thread || clock_monotonic_ms() < reclaimer->next_at_ms ||
+        (is_short && usage.is_compacting)) {
+        return;
+    }
+    if (reclaimer->has_shortage_ended) {
+        thorough_pause_reset(&reclaimer->pause);
+        reclaimer->has_shortage_ended = false;
+    }
+    reclaimer->order = order;
+    atomic_store(&reclaimer->is_done, false);
+    reclaimer->has_thread = thread_start(&reclaimer->thread, run, reclaimer) == 0;
+    if (reclaimer->has_thread) {
+        (void)pthread_setname_np(reclaimer->thread, "reclaim"); /* For top and perf. */
+    }
+}

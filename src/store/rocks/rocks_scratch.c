@@ -1,0 +1,199 @@
+#include "store/rocks/rocks_scratch.h"
+
+#include "base/err.h"
+#include "base/min_max.h"
+#include "base/os/heap.h"
+#include "store/rocks/rocks_ingester.h"
+#include "store/rocks/rocks_options.h"
+#include "store/rocks/rocks_properties.h"
+
+#include <fcntl.h>
+#include <limits.h>
+#include <unistd.h>
+
+#define MIB (UINT64_C(1) << 20)
+
+/* The upper levels then add a quarter to the last one. */
+#define LEVEL_FACTOR 5
+/* Level 0 and the base level are merged as a whole, beside their old files. So each collects only
+ * this part of the data, within limits that are counted in flushes. */
+#define LEVEL0_PART            8
+#define LEVEL0_FLUSHES_MIN     2
+#define LEVEL0_FLUSHES_MAX     4
+#define BASE_LEVEL_PART        4
+#define BASE_LEVEL_FLUSHES_MIN 3
+#define BASE_LEVEL_FLUSHES_MAX 6
+/* Few enough to stay open. */
+#define FILE_COUNT    256
+#define FILE_SIZE_MIN (4 * MIB)
+#define FILE_SIZE_MAX (64 * MIB)
+/* If a lookup is under way when a compaction ends, its input stays until the next one ends. */
+#define COMPACTION_FILES 6
+
+#define OPTION_COUNT 5
+
+#define POLL_US 5000
+/* RocksDB reports no compaction for a moment between two, and none after an error. */
+#define IDLE_POLLS_MAX 200
+/* The kernel reads no more than its readahead window for one piece of advice. */
+#define ADVICE_SIZE ((off_t)128 * 1024)
+
+struct rocks_preload {
+    struct rocks_handles rocks;
+    uint64_t file_size_max;
+    rocksdb_envoptions_t *env;     /* Owned. */
+    rocksdb_sstfilewriter_t *file; /* Owned; NULL between two files. */
+    struct buf last_key;
+    char error[256];
+    char path[PATH_MAX];
+};
+
+static uint64_t clamp_u64(uint64_t value, uint64_t least, uint64_t most)
+{
+    return min_u64(max_u64(value, least), most);
+}
+
+static uint64_t file_size_for(struct scratch_sizes sizes)
+{
+    return clamp_u64(sizes.expected / FILE_COUNT, FILE_SIZE_MIN, FILE_SIZE_MAX);
+}
+
+static int take_error(struct rocks_preload *preload, char *text)
+{
+    if (text != NULL) {
+        (void)snprintf(preload->error, sizeof preload->error, "%s", text);
+    }
+    return rocks_error_code(text);
+}
+
+/* RocksDB drops a file from the page cache as it writes it. */
+static void read_ahead(const char *path)
+{
+    const int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) {
+        return; /* Lookups then read it block by block. */
+    }
+    const off_t size = lseek(fd, 0, SEEK_END);
+    for (off_t at = 0; at < size; at += ADVICE_SIZE) {
+        (void)posix_fadvise(fd, at, ADVICE_SIZE, POSIX_FADV_WILLNEED);
+    }
+    (void)close(fd);
+}
+
+static void close_file(struct rocks_preload *preload)
+{
+    if (preload->file != NULL) {
+        rocksdb_sstfilewriter_destroy(preload->file);
+        preload->file = NULL;
+    }
+}
+
+void rocks_scratch_configure(struct engine *engine, struct scratch_sizes sizes)
+{
+    static const char *const NAMES[OPTION_COUNT] = {
+        "level0_file_num_compaction_trigger", "max_bytes_for_level_base",
+        "max_bytes_for_level_multiplier", "target_file_size_base", "max_compaction_bytes"};
+    const uint64_t flushes = sizes.initial / sizes.flush;
+    const uint64_t numbers[OPTION_COUNT] = {
+        clamp_u64(flushes / LEVEL0_PART, LEVEL0_FLUSHES_MIN, LEVEL0_FLUSHES_MAX),
+        sizes.flush *
+            clamp_u64(flushes / BASE_LEVEL_PART, BASE_LEVEL_FLUSHES_MIN, BASE_LEVEL_FLUSHES_MAX),
+        LEVEL_FACTOR, file_size_for(sizes), COMPACTION_FILES * file_size_for(sizes)};
+    char texts[OPTION_COUNT][24];
+    const char *values[OPTION_COUNT];
+    for (size_t i = 0; i < OPTION_COUNT; i++) {
+        (void)snprintf(texts[i], sizeof texts[i], "%" PRIu64, numbers[i]);
+        values[i] = texts[i];
+    }
+    /* Each call writes and syncs a file. Only that can fail, and nothing reads it. */
+    char *error = NULL;
+    rocksdb_set_options(rocks_handles_of(engine).db, OPTION_COUNT, NAMES, values, &error);
+    rocksdb_free(error);
+}
+
+void rocks_scratch_await_compactions(struct engine *engine)
+{
+    rocksdb_t *db = rocks_handles_of(engine).db;
+    for (unsigned idle_polls = 0; idle_polls < IDLE_POLLS_MAX;) {
+        const bool is_compacting = rocks_is_compacting(db);
+        if (!is_compacting && rocks_number(db, ROCKS_PENDING_SIZE) == 0) {
+            return;
+        }
+        idle_polls = is_compacting ? 0 : idle_polls + 1;
+        (void)usleep(POLL_US);
+    }
+}
+
+struct rocks_preload *rocks_preload_new(struct engine *engine,
+                                        const char *directory,
+                                        struct scratch_sizes sizes)
+{
+    struct rocks_preload *preload = heap_alloc(sizeof *preload);
+    preload->rocks = rocks_handles_of(engine);
+    preload->file_size_max = file_size_for(sizes);
+    preload->env = rocksdb_envoptions_create();
+    (void)snprintf(preload->path, sizeof preload->path, "%s/preload", directory);
+    return preload;
+}
+
+int rocks_preload_put(struct rocks_preload *preload, struct bytes key, struct bytes value)
+{
+    if (bytes_compare(key, buf_bytes(&preload->last_key)) <= 0) {
+        return Q_EPROTO;
+    }
+    buf_clear(&preload->last_key);
+    buf_append(&preload->last_key, key);
+    char *error = NULL;
+    if (preload->file == NULL) {
+        preload->file = rocksdb_sstfilewriter_create(preload->env, preload->rocks.options);
+        rocksdb_sstfilewriter_open(preload->file, preload->path, &error);
+    }
+    if (error == NULL) {
+        rocksdb_sstfilewriter_put(preload->file, (const char *)key.data, key.size,
+                                  (const char *)value.data, value.size, &error);
+    }
+    if (error != NULL) {
+        return take_error(preload, error);
+    }
+    /* Nothing is looked up yet, so no rebuild of the filter can miss the key. */
+    rocks_filter_add(preload->rocks.filter, &(struct engine_operation){ENGINE_PUT, key, value}, 1);
+    uint64_t size = 0;
+    rocksdb_sstfilewriter_file_size(preload->file, &size);
+    return size >= preload->file_size_max ? rocks_preload_finish(preload) : Q_OK;
+}
+
+/* The file overlaps nothing and there is no snapshot, so it gets no sequence number. With one,
+ * RocksDB would rewrite it once to remove that. */
+int rocks_preload_finish(struct rocks_preload *preload)
+{
+    if (preload->file == NULL) {
+        return Q_OK;
+    }
+    char *error = NULL;
+    rocksdb_sstfilewriter_finish(preload->file, &error);
+    close_file(preload);
+    if (error == NULL) {
+        const char *path = preload->path;
+        read_ahead(path);
+        rocksdb_ingestexternalfileoptions_t *options = rocksdb_ingestexternalfileoptions_create();
+        rocksdb_ingestexternalfileoptions_set_move_files(options, 1);
+        rocksdb_ingest_external_file(preload->rocks.db, &path, 1, options, &error);
+        rocksdb_ingestexternalfileoptions_destroy(options);
+    }
+    return take_error(preload, error);
+}
+
+const char *rocks_preload_error(const struct rocks_preload *preload)
+{
+    return preload->error;
+}
+
+void rocks_preload_free(struct rocks_preload *preload)
+{
+    if (preload != NULL) {
+        close_file(preload);
+        rocksdb_envoptions_destroy(preload->env);
+        buf_deinit(&preload->last_key);
+        heap_free(preload);
+    }
+}

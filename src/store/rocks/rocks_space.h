@@ -1,0 +1,74 @@
+/* The disk space of RocksDB below the table: how much it takes, and getting it back.
+ *
+ * RocksDB compacts because of bytes written, so a few small tombstones would keep gigabytes alive.
+ * Each flush therefore samples what its deletions free (store/rocks/dead_bytes.h), and ranges with
+ * enough garbage are compacted by a thread of their own
+ * (docs/decisions/0068-reclaiming-space-and-long-turns.md).
+ *
+ * `engine` is one of rocks_open_below_table. Calls come from the owner's thread.
+ */
+#ifndef Q_STORE_ROCKS_ROCKS_SPACE_H
+#define Q_STORE_ROCKS_ROCKS_SPACE_H
+
+#include "base/os/buf.h"
+#include "store/engine.h"
+
+/* Input of one compaction, about; less than RocksDB's default, because as much must be free. */
+#define ROCKS_COMPACTION_SIZE_MAX ((uint64_t)512 * 1024 * 1024)
+
+struct rocks_usage {
+    uint64_t size;     /* Bytes of the table files in use. */
+    uint64_t garbage;  /* Estimated, before compression. */
+    uint64_t reclaims; /* Compactions for the sake of garbage, since the start. */
+    bool is_compacting;
+    bool is_reclaiming; /* Garbage is being compacted, or much of it has yet to be looked at. */
+    bool is_batching;   /* See struct reclaim_order. */
+};
+struct rocks_usage rocks_usage(struct engine *engine);
+/* Whether so much waits for compaction that writes may soon stall; compactions then no longer rest.
+ * With `is_strict`, already once they shorten their rests. Takes RocksDB's mutex. */
+bool rocks_is_behind(struct engine *engine, bool is_strict);
+/* RocksDB's error if the scan that rebuilds the key filter has failed, else NULL. Returns it once
+ * until a scan has succeeded. Borrowed until the next read. */
+const char *rocks_take_filter_error(struct engine *engine);
+/* Approximate bytes that the keys [from, to) take in files. */
+uint64_t rocks_size_of(struct engine *engine, struct bytes from, struct bytes to);
+
+/* Bytes in a database's directory. */
+struct rocks_files {
+    uint64_t tables;   /* Also those that a compaction is writing, or has replaced. */
+    uint64_t flushing; /* The file that a flush is writing. */
+};
+struct rocks_files rocks_files_in(const char *directory);
+
+/* Appends the names of the table files that the closed database in `directory` uses. Writes nothing
+ * there. False if it cannot be opened. */
+bool rocks_list_tables(const char *directory, struct buf *out_names);
+
+struct reclaim_order {
+    bool is_eager;    /* A little garbage is worth it: the node is idle, or space is needed. */
+    bool needs_space; /* Compactions are not paced. */
+    bool is_batching; /* Level 0 collects more flushes, which trades space for fewer writes. */
+    uint64_t free;    /* Bytes of the disk that a compaction may use. */
+    uint64_t need;    /* Bytes that any compaction is content with. */
+    /* The size is to stay near that of the live data. Overwritten values are not counted as
+     * garbage, so the upper levels are merged down once they are a fifth of it, or 2 % if eager. */
+    bool stays_small;
+    /* With `stays_small`: the estimate may have missed garbage, so if it finds none, all keys are
+     * compacted. That is repeated only after a flush, and a pause (full_compaction_backoff.h). */
+    bool is_thorough;
+    bool has_shortage; /* This node or a peer is short of space. That pause grows meanwhile. */
+};
+/* Starts compacting what is worth it and fits, unless that is under way. While less than `need` is
+ * free, RocksDB begins no compaction of its own: one that hits a full disk stops the engine. */
+void rocks_reclaim(struct engine *engine, struct reclaim_order order);
+
+/* What the store's background threads yield to. Clients are being served while the counts rise. */
+struct rocks_foreground {
+    uint64_t reads;        /* Rows that the owner has read, since any start. */
+    uint64_t written;      /* Bytes that it has written. */
+    unsigned disk_percent; /* The node's allowance (base/resources/disk_allowance.h). */
+};
+void rocks_note_foreground(struct engine *engine, struct rocks_foreground foreground);
+
+#endif

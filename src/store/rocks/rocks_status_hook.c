@@ -1,0 +1,79 @@
+#include "store/rocks/rocks_status_hook.h"
+
+#include "base/check.h"
+
+#include <dlfcn.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <string.h>
+
+#define MESSAGE_SIZE 256
+
+static _Thread_local bool has_message;
+static _Thread_local char first_message[MESSAGE_SIZE];
+
+#ifdef QUORATE_ROCKSDB_DROPS_ERRORS
+
+/* static std::unique_ptr<const char[]> rocksdb::Status::CopyState(const char *) */
+#define COPY_STATE "_ZN7rocksdb6Status9CopyStateEPKc"
+
+/* RocksDB frees the copy with `delete[]`, so it must come from C++'s `operator new[]`. */
+static char *(*new_array)(size_t size);
+
+static void find_new_array(void)
+{
+    const void *address = dlsym(RTLD_DEFAULT, sizeof(size_t) == 8 ? "_Znam" : "_Znaj");
+    Q_CHECK(address != NULL);
+    memcpy((void *)&new_array, (const void *)&address, sizeof new_array);
+}
+
+/* The C++ ABI passes the address of the result as a hidden first argument. On arm64 that address
+ * is in x8, which C cannot read, so a few instructions move it. */
+#ifdef __aarch64__
+__asm__(".pushsection .text\n"
+        ".balign 4\n"
+        ".globl " COPY_STATE "\n"
+        ".type " COPY_STATE ", %function\n" COPY_STATE ":\n"
+        "hint 34\n" /* The landing pad of branch protection. */
+        "mov x1, x0\n"
+        "mov x0, x8\n"
+        "b rocks_copy_state\n"
+        ".popsection");
+char **rocks_copy_state(char **result, const char *message) __attribute__((used));
+#else
+char **rocks_copy_state(char **result, const char *message) __asm__(COPY_STATE);
+#endif
+
+char **rocks_copy_state(char **result, const char *message)
+{
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    Q_CHECK(pthread_once(&once, find_new_array) == 0);
+    if (!has_message) {
+        (void)snprintf(first_message, sizeof first_message, "%s", message);
+        has_message = true;
+    }
+    const size_t size = strlen(message) + 1;
+    *result = memcpy(new_array(size), message, size);
+    return result;
+}
+
+#endif
+
+bool rocks_status_hook_is_needed(void)
+{
+#ifdef QUORATE_ROCKSDB_DROPS_ERRORS
+    return true;
+#else
+    return false;
+#endif
+}
+
+void rocks_status_hook_clear(void)
+{
+    has_message = false;
+}
+
+const char *rocks_status_hook_message(void)
+{
+    return has_message ? first_message : NULL;
+}

@@ -1,0 +1,223 @@
+/* What the parts of the write-ahead log share.
+ *
+ * Two owners: while a job is in flight, `job` and `device` belong to whoever executes it, and all
+ * else to the owner thread; at all other times everything belongs to the owner thread.
+ */
+#ifndef Q_STORE_WAL_INTERNAL_H
+#define Q_STORE_WAL_INTERNAL_H
+
+#include "base/os/buf.h"
+#include "store/wal/format.h"
+#include "store/wal/history.h"
+#include "store/wal/wal.h"
+
+#define WAL_DIRECTORY       "wal"
+#define WAL_PATH_SIZE       32
+#define WAL_SPARE_MAX       2     /* The default of wal_options.spare_max. */
+#define WAL_STREAM_SLOTS    16384 /* Of the hash table: twice WAL_STREAMS_MAX. */
+#define WAL_SEGMENT_MINIMUM 4096
+/* A segment that is new on the disk is zero-filled this far ahead of its end, after the sync, so
+ * that later batches land in blocks that are there already: their fdatasync then has no journal to
+ * write (89 us against 136 us). The next commit waits for the zeros: 1 MiB doubled the p99. */
+#define WAL_ZERO_AHEAD ((uint64_t)128 * 1024)
+
+#define WAL_DELETED_MAX 64
+/* The segment of entries that no job has taken yet. It sorts after every real one. */
+#define WAL_SEGMENT_PENDING UINT64_MAX
+
+/* Consecutive entries of one stream and term in one segment. */
+struct wal_span {
+    uint64_t first;
+    uint64_t last;
+    uint64_t term;
+    uint64_t previous_term; /* Of the entry before `first`; 0 = not known. */
+    struct wal_position at; /* Of the batch that holds `first`. */
+};
+
+struct wal_stream {
+    group_id id;
+    uint64_t last_index; /* Of the newest ENTRY appended; 0 = none. */
+    uint64_t released;
+    uint64_t pending_newest; /* Highest index among the pending entries; 0 = none. */
+    bool is_touched;         /* Is in wal.touched. */
+    wal_ticket state_ticket; /* Of the latest STATE. */
+    bool has_state;
+    bool is_forgotten; /* Nothing of it is needed, and its slot may be given to another one. */
+    uint16_t state_size;
+    uint8_t *state; /* Owned: WAL_STATE_SIZE_MAX bytes, made with the first STATE. */
+
+    /* Owned: its entries on disk, ascending. Recovery sees a gap while it replays entries that a
+     * trailer already knows to be replaced. */
+    struct wal_span *spans;
+    size_t span_count;
+    size_t span_capacity;
+    uint64_t retained_from; /* The first index that it asks to retain; 0 = none. */
+};
+
+/* What the owner knows of a segment. */
+struct wal_segment {
+    uint64_t number;
+    uint64_t size;    /* Of the file. */
+    uint64_t end;     /* Of its durable batches. */
+    uint64_t *newest; /* Owned. By stream slot: highest live index, 0 = none. */
+    size_t newest_count;
+};
+
+/* A segment that has left the log, and is kept as a spare file that is not reused. */
+struct wal_retained {
+    uint64_t number;
+    uint64_t end; /* Of its batches. */
+    uint32_t spare;
+};
+
+struct wal_history {
+    struct wal_retained *segments; /* Owned. Oldest first. */
+    size_t count;
+    size_t dropped_count; /* The oldest ones, which only wait to be deleted. */
+    uint64_t size;        /* Of all of them, and of those that the job deletes. */
+    bool is_persistent;
+};
+
+struct wal_retired {
+    uint64_t number;
+    bool is_removed;              /* Not fit for a spare, or none is wanted. */
+    struct wal_retained retained; /* Zeroed unless it is retained. */
+    size_t trailer_size;          /* Its part of job.trailers. */
+};
+
+/* The files, as the executor of jobs sees them. */
+struct wal_device {
+    const struct files *files;
+    uint64_t segment_size;
+    uint32_t spare_max;
+    struct file *file; /* Owned. The newest segment, NULL before the first. */
+    uint64_t file_size;
+    uint32_t *spares; /* Owned. Numbers of the spare files. */
+    uint32_t spare_count;
+    uint32_t spare_next; /* Above every number in use. */
+};
+
+struct wal_job {
+    struct buf buffer; /* Room for the header, then the body, padded. */
+    struct wal_batch batch;
+    bool rolls;                  /* The batch is the first of a new segment. */
+    bool shrinks;                /* No spare is kept. */
+    struct wal_retired *retired; /* Owned. Segments nobody needs once this job is synced. */
+    size_t retired_count;
+    struct buf trailers;
+    uint32_t deleted[WAL_DELETED_MAX]; /* Spare numbers of dropped segments. */
+    size_t deleted_count;
+    uint64_t deleted_size;
+    wal_ticket ticket;
+};
+
+struct wal {
+    struct wal_device device;
+    struct wal_job job;
+    struct buf pending; /* As job.buffer, without padding. Empty when nothing is pending. */
+    uint32_t pending_count;
+    wal_ticket appended;
+    wal_ticket durable;
+    bool in_flight;
+    bool failed;
+    bool wants_shrink; /* These two of the next job. */
+    bool wants_roll;
+    uint64_t head_size;    /* Of the first batch of the newest segment; 0 when it was recovered. */
+    size_t deferred_count; /* Oldest segments that were free at the last job, and not retired. */
+
+    struct wal_position durable_at; /* End of the last batch known to be synced. */
+    struct wal_position write_at;   /* Where the next batch goes, if it fits. */
+    uint64_t number_next;           /* Of the next segment. */
+    struct wal_segment *segments;   /* Owned. Oldest first. */
+    size_t segment_count;
+    size_t segment_capacity;
+    struct wal_history history;
+
+    struct wal_stream *streams; /* Owned. Slots of forgotten ones are used again. */
+    size_t stream_count;
+    size_t stream_capacity;
+    uint16_t *stream_table; /* Owned. Slot + 1 by hash of the id, 0 = free. */
+    size_t stream_last;     /* Slot found last: most lookups ask for the same one again. */
+    uint16_t *touched;      /* Owned. Slots with pending entries. */
+    size_t touched_count;
+
+    uint64_t syncs;
+    uint64_t batches_bytes;
+    uint32_t spare_count; /* The owner's copy of the device's. */
+};
+
+/* wal.c */
+
+/* Appends a record if nothing else would start a job. */
+void wal_request_job(struct wal *wal);
+
+/* index.c: which segments still hold entries somebody needs. */
+
+#define WAL_SLOT_NONE SIZE_MAX
+
+/* The slot of a stream, or WAL_SLOT_NONE. */
+size_t wal_slot_find(struct wal *wal, group_id stream);
+/* The same, made when missing; WAL_SLOT_NONE when there are WAL_STREAMS_MAX already, none of them
+ * forgotten. */
+size_t wal_slot_get(struct wal *wal, group_id stream);
+/* NULL if there is no such stream. */
+struct wal_stream *wal_stream_find(struct wal *wal, group_id stream);
+void wal_index_entry(struct wal *wal, size_t slot, uint64_t index, uint64_t term);
+void wal_index_state(struct wal *wal, size_t slot, struct bytes state);
+void wal_index_reset(struct wal *wal, size_t slot);
+void wal_index_forget(struct wal *wal, size_t slot);
+/* What was pending now is in that batch of the newest segment. */
+void wal_index_settle(struct wal *wal, struct wal_position batch);
+struct wal_segment *wal_segment_add(struct wal *wal, uint64_t number);
+/* Forgets the `count` oldest. */
+void wal_segments_drop(struct wal *wal, size_t count);
+/* How many of the oldest segments, never the newest, hold nothing that is needed. */
+size_t wal_segments_free_count(const struct wal *wal);
+void wal_index_deinit(struct wal *wal);
+
+/* spans.c */
+
+/* The place of the first span that ends at or after `index`, or span_count. */
+size_t wal_span_find(const struct wal_stream *stream, uint64_t index);
+/* That span itself, or NULL. */
+const struct wal_span *wal_span_from(struct wal *wal, group_id stream, uint64_t index);
+/* These two replace all entries with the same or a higher index. */
+void wal_spans_append(struct wal_stream *stream, struct wal_span span);
+void wal_spans_add_entry(struct wal_stream *stream, uint64_t index, uint64_t term);
+void wal_spans_settle(struct wal_stream *stream, struct wal_position batch);
+void wal_spans_trim_before(struct wal_stream *stream, uint64_t segment);
+
+/* retention.c */
+
+/* NULL if the segment is not retained. */
+const struct wal_retained *wal_retained_find(const struct wal *wal, uint64_t segment);
+void wal_retained_add(struct wal *wal, struct wal_retained segment);
+/* Retains a segment that the next job retires, or forgets its entries. */
+void wal_retention_decide(struct wal *wal,
+                          const struct wal_segment *segment,
+                          struct wal_retired *retired);
+/* Hands some dropped segments to the next job. */
+void wal_retention_choose_deleted(struct wal *wal);
+
+/* trailer.c */
+
+void wal_trailer_encode(const struct wal *wal, const struct wal_retained *segment, struct buf *out);
+/* Before recovery: adds a trailer's index to the history. A malformed one empties the history, and
+ * returns false. */
+bool wal_trailer_apply(struct wal *wal, const struct wal_retained *segment, struct bytes index);
+/* Before recovery: retains the spare files whose segments lead up to `oldest` without a gap. */
+void wal_history_load(struct wal *wal, uint64_t oldest, const uint32_t *spares, size_t count);
+
+/* device.c: called by the executor of a job, and by recovery. */
+
+void wal_segment_path(uint64_t number, char out_path[WAL_PATH_SIZE]);
+void wal_spare_path(uint32_t number, char out_path[WAL_PATH_SIZE]);
+int wal_device_write(struct wal_device *device, struct wal_job *job);
+int wal_device_sync(struct wal_device *device, const struct wal_job *job);
+void wal_device_deinit(struct wal_device *device);
+
+/* recovery.c */
+
+int wal_recover(struct wal *wal, const struct wal_visitor *visitor, char *error, size_t error_size);
+
+#endif

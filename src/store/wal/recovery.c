@@ -1,0 +1,435 @@
+/* Reads the log back after a start: docs/formats/wal.md describes the algorithm. */
+#include "base/err.h"
+#include "base/mark.h"
+#include "base/os/heap.h"
+#include "store/wal/internal.h"
+#include "store/wal/reader.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#define REPAIR_CHUNK ((size_t)64 * 1024)
+/* Far above any segment: stops a senseless file size from being believed. */
+#define SEGMENT_FILE_MAX ((uint64_t)8 << 30)
+
+#define ADVICE                                                                                     \
+    "do not delete anything by hand: leave this node stopped, keep its directory, and let the "    \
+    "others go on; started on an empty one it comes back as a new member"
+
+/* Everything `wal/` holds. */
+struct listing {
+    uint64_t *segments; /* Owned. Ascending, as names are listed in order. */
+    size_t segment_count;
+    uint32_t *spares; /* Owned. */
+    size_t spare_count;
+};
+
+struct recovery {
+    struct wal *wal;
+    const struct wal_visitor *visitor;
+    struct listing listing;
+    char *error;
+    size_t error_size;
+
+    /* The segment being read. */
+    size_t at; /* Its place in the listing. */
+    struct wal_reader reader;
+    uint64_t last;   /* Offset of its last valid batch, when `end` > 0. */
+    uint64_t end;    /* One past its last valid batch. */
+    bool is_started; /* There is a valid header at `end`, but not the batch it promises. */
+    struct wal_position promised_durable; /* Of that header. */
+};
+
+static bool parse_segment_name(const char *name, uint64_t *out_number)
+{
+    if (strlen(name) != 20 || strcmp(name + 16, ".seg") != 0) {
+        return false;
+    }
+    uint64_t number = 0;
+    for (size_t i = 0; i < 16; i++) {
+        const char c = name[i];
+        if (!((c >= '0' && c <= '9') || (c >= 'a' && c <= 'f'))) {
+            return false;
+        }
+        number = number << 4 | (uint64_t)(c <= '9' ? c - '0' : c - 'a' + 10);
+    }
+    *out_number = number;
+    return true;
+}
+
+static bool parse_spare_name(const char *name, uint32_t *out_number)
+{
+    int64_t number = 0;
+    if (strncmp(name, "spare-", 6) != 0 || !bytes_to_int64(bytes_of_text(name + 6), &number) ||
+        number < 0 || number >= UINT32_MAX) {
+        return false;
+    }
+    *out_number = (uint32_t)number;
+    return true;
+}
+
+static void visit_name(void *context, const char *name)
+{
+    struct listing *listing = context;
+    uint64_t segment = 0;
+    uint32_t spare = 0;
+    if (parse_segment_name(name, &segment)) {
+        listing->segments = heap_realloc(listing->segments,
+                                         (listing->segment_count + 1) * sizeof *listing->segments);
+        listing->segments[listing->segment_count++] = segment;
+    } else if (parse_spare_name(name, &spare)) {
+        listing->spares =
+            heap_realloc(listing->spares, (listing->spare_count + 1) * sizeof *listing->spares);
+        listing->spares[listing->spare_count++] = spare;
+    }
+}
+
+/* Says what is wrong with a segment and passes `err` through. */
+static int complain(const struct recovery *r, uint64_t segment, uint64_t offset, const char *what)
+{
+    char path[WAL_PATH_SIZE];
+    wal_segment_path(segment, path);
+    (void)snprintf(r->error, r->error_size, "%s: offset %" PRIu64 ": %s; " ADVICE, path, offset,
+                   what);
+    return Q_ECORRUPT;
+}
+
+static int complain_io(const struct recovery *r, const char *path, const char *what, int err)
+{
+    (void)snprintf(r->error, r->error_size, "%s: cannot %s: %s", path, what, err_text(err));
+    return err;
+}
+
+static uint64_t number_of(const struct recovery *r)
+{
+    return r->listing.segments[r->at];
+}
+
+static struct wal_position position(const struct recovery *r, uint64_t offset)
+{
+    return (struct wal_position){.segment = number_of(r), .offset = offset};
+}
+
+/* A failed read explains whatever seemed to be wrong or missing after it. */
+static int check_reads(const struct recovery *r, int err)
+{
+    char path[WAL_PATH_SIZE];
+    wal_segment_path(r->reader.segment, path);
+    return r->reader.failure == Q_OK ? err : complain_io(r, path, "read all of", r->reader.failure);
+}
+
+/* Opens segment r->at; the file stays open as the device's. */
+static int load(struct recovery *r)
+{
+    struct wal_device *device = &r->wal->device;
+    const struct files *files = device->files;
+    char path[WAL_PATH_SIZE];
+    wal_segment_path(number_of(r), path);
+    if (device->file != NULL) {
+        files->close(files->context, device->file);
+        device->file = NULL;
+    }
+    int err = files->open(files->context, path, false, &device->file);
+    if (err != Q_OK) {
+        return complain_io(r, path, "open", err);
+    }
+    err = files->size(files->context, device->file, &device->file_size);
+    if (err != Q_OK) {
+        return complain_io(r, path, "get the size", err);
+    }
+    if (device->file_size > SEGMENT_FILE_MAX) {
+        return complain(r, number_of(r), 0, "no segment is that long");
+    }
+    wal_reader_start(&r->reader, files, device->file, number_of(r), device->file_size);
+    return Q_OK;
+}
+
+static int replay_record(struct recovery *r, const struct wal_record *record)
+{
+    struct wal *wal = r->wal;
+    const struct wal_entry *entry = &record->entry;
+    const size_t slot = wal_slot_get(wal, entry->stream);
+    if (slot == WAL_SLOT_NONE) {
+        return Q_ECORRUPT;
+    }
+    switch (record->kind) {
+    case WAL_RECORD_ENTRY:
+        wal_index_entry(wal, slot, entry->index, entry->term);
+        r->visitor->entry(r->visitor->context, entry);
+        break;
+    case WAL_RECORD_STATE:
+        wal_index_state(wal, slot, entry->payload);
+        r->visitor->state(r->visitor->context, entry->stream, entry->payload);
+        break;
+    case WAL_RECORD_RESET:
+        wal_index_reset(wal, slot);
+        r->visitor->reset(r->visitor->context, entry->stream);
+        break;
+    case WAL_RECORD_FORGET:
+        wal_index_forget(wal, slot);
+        r->visitor->forget(r->visitor->context, entry->stream);
+        break;
+    }
+    return Q_OK;
+}
+
+/* A body whose checksum is right but which does not parse was written by other software. */
+static int replay_body(struct recovery *r, const struct wal_batch *batch)
+{
+    uint64_t offset = r->end + WAL_BATCH_HEADER_SIZE;
+    const uint64_t end = offset + batch->body_size;
+    for (uint32_t i = 0; i < batch->record_count; i++) {
+        struct wal_record record;
+        if (!wal_reader_record(&r->reader, &offset, end, &record) ||
+            replay_record(r, &record) != Q_OK) {
+            return complain(r, number_of(r), r->end, "a record of an unknown form");
+        }
+    }
+    if (offset != end) {
+        return complain(r, number_of(r), r->end, "bytes behind the last record of a batch");
+    }
+    wal_index_settle(r->wal, batch->at);
+    return Q_OK;
+}
+
+/* Replays the valid batches of the loaded segment and finds its end. */
+static int replay_segment(struct recovery *r)
+{
+    r->end = 0;
+    r->last = 0;
+    struct wal_batch batch = {.body_size = 0};
+    enum wal_found found = wal_reader_batch(&r->reader, 0, &batch);
+    while (found == WAL_FOUND_BATCH) {
+        const uint64_t next = r->end + wal_batch_size(batch.body_size);
+        const int err = replay_body(r, &batch);
+        if (err != Q_OK) {
+            return err;
+        }
+        r->last = r->end;
+        r->end = next;
+        batch = (struct wal_batch){.body_size = 0};
+        found = wal_reader_batch(&r->reader, next, &batch);
+    }
+    r->is_started = found == WAL_FOUND_HEADER;
+    Q_MARK_IF(WAL_TORN_BATCH, r->is_started);
+    r->promised_durable = batch.durable;
+    return Q_OK;
+}
+
+/* Is there, behind the end, a batch that was written when more than that was durable? Its header
+ * is proof enough: it was written only after the sync of what it calls durable. */
+static bool knows_more(struct recovery *r)
+{
+    const struct wal_position end = position(r, r->end);
+    for (uint64_t offset = r->end + WAL_ALIGN; offset < r->reader.size; offset += WAL_ALIGN) {
+        struct wal_batch batch;
+        if (wal_reader_header(&r->reader, offset, &batch) &&
+            wal_position_compare(batch.durable, end) > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Does the segment before really end where the loaded one says? `before` is its end. */
+static int check_joint(struct recovery *r, struct wal_position before)
+{
+    struct wal_batch batch;
+    if (!wal_reader_header(&r->reader, 0, &batch)) {
+        return Q_OK; /* Nothing to say; run_segments looks at what that means. */
+    }
+    if (batch.durable.segment == before.segment && batch.durable.offset == before.offset) {
+        return Q_OK;
+    }
+    if (batch.durable.segment == before.segment) {
+        return complain(r, before.segment, before.offset, "a batch known to be durable is damaged");
+    }
+    return complain(r, number_of(r), 0, "the segment before this one is missing");
+}
+
+/* Is what lies at the end of the loaded segment damage, and not just the end? */
+static int check_end(struct recovery *r)
+{
+    const bool is_last = r->at + 1 == r->listing.segment_count;
+    if (knows_more(r) || (!is_last && (r->is_started || r->end == 0))) {
+        Q_MARK(WAL_DAMAGE_FOUND);
+        return complain(r, number_of(r), r->end, "a batch known to be durable is damaged");
+    }
+    /* The segment before the oldest one was given up only after the oldest one's first batch. */
+    if (r->at == 0 && r->end == 0 && r->is_started && r->promised_durable.segment != 0) {
+        return complain(r, number_of(r), 0, "the first batch of the log is damaged");
+    }
+    return Q_OK;
+}
+
+static int replay_all(struct recovery *r)
+{
+    struct wal *wal = r->wal;
+    for (r->at = 0; r->at < r->listing.segment_count; r->at++) {
+        const uint64_t number = number_of(r);
+        if (number == 0 || number > WAL_SEGMENT_LAST) {
+            return complain(r, number, 0, "no segment has this number");
+        }
+        int err = load(r);
+        if (err == Q_OK && r->at > 0) {
+            err = check_joint(r, wal->durable_at);
+        }
+        if (err != Q_OK) {
+            return err;
+        }
+        struct wal_segment *segment = wal_segment_add(wal, number);
+        segment->size = r->reader.size;
+        err = replay_segment(r);
+        if (err == Q_OK) {
+            err = check_end(r);
+        }
+        err = check_reads(r, err);
+        if (err != Q_OK) {
+            return err;
+        }
+        segment->end = r->end;
+        if (r->end > 0) {
+            wal->durable_at = position(r, r->end);
+        } else {
+            Q_MARK(WAL_LAST_EMPTY);
+        }
+        wal->write_at = position(r, r->end);
+        wal->number_next = number + 1;
+    }
+    r->at = r->listing.segment_count > 0 ? r->listing.segment_count - 1 : 0;
+    return Q_OK;
+}
+
+/* Writes zeros over everything behind the end that is not zero yet: the remains of a torn batch
+ * must not come back to life when a later batch happens to end where they begin. */
+static int zero_rest(struct recovery *r)
+{
+    static const uint8_t zeros[REPAIR_CHUNK];
+    const struct wal_device *device = &r->wal->device;
+    for (uint64_t offset = r->end; offset < r->reader.size; offset += REPAIR_CHUNK) {
+        const struct bytes chunk = wal_reader_bytes(&r->reader, offset, REPAIR_CHUNK);
+        if (bytes_are_zero(chunk)) {
+            continue;
+        }
+        Q_MARK(WAL_TORN_CUT);
+        const int err = device->files->write(device->files->context, device->file, offset,
+                                             bytes_of(zeros, chunk.size));
+        if (err != Q_OK) {
+            return err;
+        }
+    }
+    return r->reader.failure;
+}
+
+static int rewrite_last(struct recovery *r)
+{
+    const struct wal_device *device = &r->wal->device;
+    uint64_t offset = r->last;
+    int err = Q_OK;
+    do {
+        const size_t size =
+            r->end - offset < WAL_WINDOW_SIZE ? (size_t)(r->end - offset) : WAL_WINDOW_SIZE;
+        const struct bytes part = wal_reader_bytes(&r->reader, offset, size);
+        err = r->reader.failure != Q_OK
+                  ? r->reader.failure
+                  : device->files->write(device->files->context, device->file, offset, part);
+        offset += size;
+    } while (offset < r->end && err == Q_OK);
+    return err;
+}
+
+/* Makes what was read true: the last batch may be in the page cache only, and after a failed sync
+ * its pages may even be marked clean, so it is written once more, then synced. Everything here may
+ * be interrupted and done again. */
+static int repair_end(struct recovery *r)
+{
+    const struct wal_device *device = &r->wal->device;
+    const struct files *files = device->files;
+    int err = Q_OK;
+    if (device->file != NULL) {
+        err = rewrite_last(r);
+        if (err == Q_OK) {
+            err = zero_rest(r);
+        }
+        if (err == Q_OK) {
+            err = files->sync(files->context, device->file);
+        }
+    }
+    /* A segment's name may have survived a crash of the process without being durable. */
+    if (err == Q_OK) {
+        err = files->sync_directory(files->context, WAL_DIRECTORY);
+    }
+    return err == Q_OK ? Q_OK : complain_io(r, WAL_DIRECTORY, "repair the end of the log", err);
+}
+
+static bool is_retained(const struct wal_history *history, uint32_t spare)
+{
+    for (size_t i = 0; i < history->count; i++) {
+        if (history->segments[i].spare == spare) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static int adopt_spares(struct recovery *r)
+{
+    struct wal_device *device = &r->wal->device;
+    for (size_t i = 0; i < r->listing.spare_count; i++) {
+        const uint32_t number = r->listing.spares[i];
+        if (device->spare_next <= number) {
+            device->spare_next = number + 1;
+        }
+        if (is_retained(&r->wal->history, number)) {
+            continue;
+        }
+        if (device->spare_count < device->spare_max) {
+            Q_MARK(WAL_SPARE_ADOPTED);
+            device->spares[device->spare_count++] = number;
+            continue;
+        }
+        char path[WAL_PATH_SIZE];
+        wal_spare_path(number, path);
+        const int err = device->files->remove(device->files->context, path);
+        if (err != Q_OK) {
+            return complain_io(r, path, "remove", err);
+        }
+    }
+    r->wal->spare_count = device->spare_count;
+    return Q_OK;
+}
+
+static int prepare_directory(struct recovery *r)
+{
+    const struct files *files = r->wal->device.files;
+    int err = files->make_directory(files->context, WAL_DIRECTORY);
+    if (err == Q_OK) {
+        err = files->sync_directory(files->context, "");
+    }
+    if (err == Q_OK) {
+        err = files->list(files->context, WAL_DIRECTORY, visit_name, &r->listing);
+    }
+    return err == Q_OK ? Q_OK : complain_io(r, WAL_DIRECTORY, "make or list the directory", err);
+}
+
+int wal_recover(struct wal *wal, const struct wal_visitor *visitor, char *error, size_t error_size)
+{
+    struct recovery r = {.wal = wal, .visitor = visitor, .error = error, .error_size = error_size};
+    int err = prepare_directory(&r);
+    if (err == Q_OK && r.listing.segment_count > 0) {
+        wal_history_load(wal, r.listing.segments[0], r.listing.spares, r.listing.spare_count);
+    }
+    if (err == Q_OK) {
+        err = replay_all(&r);
+    }
+    if (err == Q_OK) {
+        err = adopt_spares(&r);
+    }
+    if (err == Q_OK) {
+        err = repair_end(&r);
+    }
+    wal_reader_deinit(&r.reader);
+    heap_free(r.listing.segments);
+    heap_free(r.listing.spares);
+    return err;
+}

@@ -1,0 +1,51 @@
+/* core/leaderless/clock/median_clock: announcements that are queued or overtaken. */
+#include "core/leaderless/clock/median_clock.h"
+#include "harness/test.h"
+
+#define EPOCH_MS INT64_C(1700000000000)
+
+/* Delivers what a peer with the right time has announced at `sent_ms`. */
+static void deliver(struct median_sample *sample, uint64_t sent_ms, uint64_t now_ms)
+{
+    const struct median_clock peer = {.phase = MEDIAN_FOLLOWING};
+    median_sample_update(sample, median_clock_announce(&peer, EPOCH_MS + sent_ms, true), now_ms);
+}
+
+/* Returns a clock's error after two seconds in which both peers' messages take `delay_ms`. */
+static int64_t error_after(int64_t error_ms, uint64_t delay_ms)
+{
+    struct median_clock clock = {.phase = MEDIAN_FOLLOWING, .offset_ms = EPOCH_MS + error_ms};
+    struct median_sample samples[2] = {0};
+    for (uint64_t now_ms = 1000; now_ms < 3000; now_ms += MEDIAN_CLOCK_ADJUST_MS) {
+        deliver(&samples[0], now_ms - delay_ms, now_ms);
+        deliver(&samples[1], now_ms - delay_ms, now_ms);
+        const struct median_view view = {.now_ms = now_ms,
+                                         .exact_now_ms = now_ms,
+                                         .cluster_offset_ms = EPOCH_MS,
+                                         .samples = samples,
+                                         .sample_count = 2,
+                                         .node_count = 3,
+                                         .is_cluster_confirmed = true};
+        REQUIRE(median_clock_adjust(&clock, &view).stepped_ms == 0);
+    }
+    return clock.offset_ms - EPOCH_MS;
+}
+
+TEST(queued_messages_do_not_pull_a_clock_behind_cluster_time)
+{
+    EXPECT(error_after(0, 300) == 0);
+    EXPECT(error_after(150, 300) == 0);
+}
+
+TEST(an_overtaken_announcement_is_ignored_for_a_second)
+{
+    struct median_sample sample = {0};
+    deliver(&sample, 5000, 5000);
+    deliver(&sample, 4300, 5999);
+    EXPECT(sample.offset_ms == EPOCH_MS);
+    deliver(&sample, 4300, 6000);
+    EXPECT(sample.offset_ms == EPOCH_MS - 1700);
+}
+
+TEST_MAIN(CASE(queued_messages_do_not_pull_a_clock_behind_cluster_time),
+          CASE(an_overtaken_announcement_is_ignored_for_a_second))

@@ -1,0 +1,64 @@
+/* node/offline/recover/map: a shard that was moving between two cells of the one process that is
+ * left. */
+#include "base/err.h"
+#include "harness/cluster_maps.h"
+#include "harness/test.h"
+#include "node/control/disaster/recover.h"
+
+static struct cluster_map map;
+
+/* From node 1 to node 4; both are left, and hold the same. */
+static struct cluster_shard recover(enum cluster_engine engine)
+{
+    maps_init(&map, 3, 0, 1, 3);
+    struct cluster_keyspace keyspace = maps_keyspace(1, CLUSTER_PLACEMENT_MOD, 1);
+    const bool is_raft = engine == CLUSTER_ENGINE_RAFT;
+    keyspace.replication = 3;
+    keyspace.engine = engine;
+    keyspace.level = CLUSTER_LEVEL_CAUSAL;
+    keyspace.floor = CLUSTER_LEVEL_CAUSAL;
+    (void)maps_add_keyspace(&map, keyspace, NULL);
+    (void)maps_add_node(&map, 0);
+    map.nodes[3].first_cell = map.nodes[0].nonce;
+    map.shards[1].target = (struct cluster_members){3, {2, 3, 4}};
+    struct rescue_row row = {
+        .group = 2,
+        .term = 1,
+        .last_term = 1,
+        .last_index = 9,
+        .members = {
+            .voter_count = 3, .voters = {2, 3, 4}, .old_voter_count = 3, .old_voters = {1, 2, 3}}};
+    struct rescue_leaderless copy = {.group = 2, .is_whole = true};
+    struct rescue_survey surveys[2];
+    for (size_t i = 0; i < 2; i++) {
+        surveys[i] = (struct rescue_survey){.self = map.nodes[3 * i].id,
+                                            .nonce = map.nodes[3 * i].nonce,
+                                            .cluster_id = map.cluster_id,
+                                            .map = &map,
+                                            .rows = &row,
+                                            .row_count = is_raft,
+                                            .leaderless = &copy,
+                                            .leaderless_count = !is_raft};
+    }
+    struct rescue_plan plan;
+    char error[400];
+    REQUIRE(rescue_plan_make(surveys, 2, &plan, error, sizeof error) == Q_OK);
+    const struct cluster_shard shard = plan.map->shards[1];
+    rescue_plan_deinit(&plan);
+    return shard;
+}
+
+TEST(a_raft_shard_goes_on_in_one_of_the_cells)
+{
+    const struct cluster_shard shard = recover(CLUSTER_ENGINE_RAFT);
+    EXPECT(shard.replicas.count == 1 && shard.target.count == 1);
+}
+
+TEST(the_second_copy_of_a_leaderless_shard_is_drained)
+{
+    const struct cluster_shard shard = recover(CLUSTER_ENGINE_LEADERLESS);
+    EXPECT(shard.replicas.count == 1 && cluster_members_have(&shard.abandoned, 4));
+}
+
+TEST_MAIN(CASE(a_raft_shard_goes_on_in_one_of_the_cells),
+          CASE(the_second_copy_of_a_leaderless_shard_is_drained))
